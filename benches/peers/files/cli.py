@@ -18,7 +18,6 @@ from peers.processor import processor_ns, wait_until_idle
 # The name and size of a file, and the downloads in a turn.
 DOWNLOADS = [("100 kB", 100_000, 3000), ("100 MB", 100_000_000, 5)]
 QUIET_SECONDS = 5
-CACHE_MB = 256
 NGINX = """daemon off; master_process off; pid pid; events {{}}
 http {{ access_log off; sendfile on; tcp_nopush on; keepalive_requests 1000000; server {{ listen {address}; root .; }} }}"""
 TABLE = """r.tableCreate('posts', {columns: [{name: 'cover', type: 'file'}, {name: 'owner', type: 'text'}]})"""
@@ -41,7 +40,6 @@ def main() -> int:
 def run(options: argparse.Namespace) -> None:
     port, peer_port = server.free_ports(2)
     command = [str(options.photondb.absolute()), "serve", "--driver-port", "0", "--http-port", str(port)]
-    command += ["--cache-size", str(CACHE_MB)]
     with tempfile.TemporaryDirectory() as own, tempfile.TemporaryDirectory() as other:
         root = Path(other)
         (root / "conf").write_text(NGINX.format(address=f"{server.HOST}:{peer_port}"))
@@ -86,9 +84,6 @@ def download_ns(running: Running, path: str, size: int, count: int) -> float:
 
 
 def report_large_file(photondb: Running, size: int) -> None:
-    # Files pass through the cache, so a smaller one fills it first.
-    filling = upload(photondb.port, 2 * CACHE_MB * 1_000_000)
-    Client(photondb.port).verify(f"/api/files/{filling['id']}", filling["sha256"])
     wait_until_idle(photondb.process, 30)
     before = resident_bytes(photondb.process, "VmRSS")
     Path(f"/proc/{photondb.process}/clear_refs").write_text("5")  # Resets VmHWM.
@@ -105,7 +100,7 @@ def report_large_file(photondb: Running, size: int) -> None:
     added = (resident_bytes(photondb.process, "VmHWM") - before) / 1e6
     print(f"| the 99th percentile of small writes, during an upload at {speed:.0f} MB/s | {busy:.2f} ms", end="")
     print(f" | without it: {quiet:.2f} ms | {busy / quiet:.1f} |")
-    print(f"| the memory that an upload and a download of {size // 1_000_000:,} MB add to a full cache | {added:.0f} MB | | |")
+    print(f"| the memory that an upload and a download of {size // 1_000_000:,} MB add | {added:.0f} MB | | |")
 
 
 def upload(port: int, size: int) -> Any:

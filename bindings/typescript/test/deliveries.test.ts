@@ -1,5 +1,6 @@
 /** Rows as requests, against a receiver that verifies them with the library of Standard Webhooks. */
 
+import { createHmac } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, rmSync } from "node:fs";
 import { createServer, type IncomingHttpHeaders, type ServerResponse } from "node:http";
@@ -18,7 +19,7 @@ const OUTBOX = `CREATE TABLE outbox (id bigserial PRIMARY KEY, team text, body j
   CREATE FUNCTION store(request bigint, answer text) RETURNS void LANGUAGE sql AS $$ INSERT INTO answers VALUES ($1, $2) $$`;
 const DELIVER = "r.table('outbox').config().update({deliver: {to: 'service', order: 'team', then: 'store'}})";
 
-type Received = { body: any; headers: IncomingHttpHeaders; at: number };
+type Received = { body: any; raw: string; headers: IncomingHttpHeaders; at: number };
 const eventually = <T>(read: () => T | Promise<T>) => expect.poll(read, { interval: 100, timeout: 200_000 });
 const rows = (server: Server, query: string) => server.run(`${query}.coerceTo('array')`);
 const add = (server: Server, team: string, n: number) => define(server, `INSERT INTO outbox (team, body) VALUES ('${team}', '{"team": "${team}", "n": ${n}}')`);
@@ -28,8 +29,9 @@ async function receiverFor(server: Server, answer: (request: Received, response:
   const received: Received[] = [];
   let secret = "";
   const listener = createServer(async (request, response) => {
-    const body = new Webhook(secret).verify(await text(request), request.headers as Record<string, string>);
-    received.push({ body, headers: request.headers, at: Date.now() });
+    const raw = await text(request);
+    const body = new Webhook(secret).verify(raw, request.headers as Record<string, string>);
+    received.push({ body, raw, headers: request.headers, at: Date.now() });
     answer(received.at(-1)!, response);
   }).listen(0, "127.0.0.1");
   await once(listener, "listening");
@@ -48,7 +50,7 @@ async function startOutbox(...flags: string[]) {
   return site;
 }
 
-test("the example of the guide works", async () => {
+test("the examples of the guide work", async () => {
   const server = await (await newServer()).start();
   const { received, url } = await receiverFor(server, ({ body }, response) => response.end(JSON.stringify({ summary: body.text.slice(0, 4) })));
   const secret = await server.run(`${DESTINATIONS}.get('service')('secret')`);
@@ -62,6 +64,32 @@ test("the example of the guide works", async () => {
   await eventually(() => server.run("r.table('tickets').get(1)('summary').default(null)")).toBe("Fire");
   expect(received).toMatchObject([{ headers: { authorization: "Bearer KEY", "idempotency-key": received[0]!.headers["webhook-id"] } }]);
   expect(await server.run("r.table('requests').count()")).toBe(0);
+
+  const keyOf = async (user: string) => (await server.request("POST", "auth/keys", { user, scope: "read_write_delete" })).key;
+  const visitors = await keyOf("app");
+  const body = '{ "title":  "café" }';
+  const signed = { "X-Hub-Signature-256": `sha256=${createHmac("sha256", "hush").update(body).digest("hex")}`, $reql_type$: "TIME" };
+  const post = async (headers: object, key = visitors, name = "receive", content = body) =>
+    (await fetch(`${server.url}/api/databases/test/hooks/${name}?key=${key}`, { method: "POST", body: content, headers: { "X-GitHub-Delivery": "7", ...headers } })).status;
+  expect(await post(signed), "without a secret").toBe(400);
+
+  await define(server, "INSERT INTO secrets VALUES ('github', 'hush')");
+  const refusals = [post({}), post(signed, visitors, "receive", `${body} `), post(signed, "wrong"), post(signed, await keyOf("admin")), post(signed, visitors, "store_summary")];
+  expect([await Promise.all(refusals), await rows(server, "r.table('events')")]).toEqual([[400, 400, 401, 403, 403], []]);
+  expect([await post(signed), await post(signed)]).toEqual([200, 200]);
+  expect(await rows(server, "r.table('events')")).toEqual([{ id: "7", content: { title: "café" } }]);
+});
+
+test("a function gets no credential of its caller, and hmac agrees with Node's", async () => {
+  const server = await (await newServer()).start();
+  await define(server, `CREATE FUNCTION echo(body bytea, headers jsonb) RETURNS jsonb LANGUAGE sql
+    AS $$ SELECT headers || jsonb_build_object('mac', encode(hmac(body, 'key', headers->>'algorithm'), 'hex')) $$`);
+  const body = Buffer.from([0, 255, 13, 10]);
+  for (const algorithm of ["md5", "sha1", "sha224", "sha256", "sha384", "SHA512"]) {
+    const headers = { algorithm, Authorization: `Basic ${btoa("admin:")}`, Cookie: "a=b" };
+    const echoed = await (await fetch(`${server.url}/api/databases/test/hooks/echo`, { method: "POST", body, headers })).json();
+    expect([echoed.mac, echoed.authorization, echoed.cookie]).toEqual([createHmac(algorithm, "key").update(body).digest("hex"), undefined, undefined]);
+  }
 });
 
 test("a dead receiver delays no other tenant, and its rows stay in their order", async () => {
@@ -94,11 +122,33 @@ test("a dead receiver delays no other tenant, and its rows stay in their order",
 
 test("an error in the function keeps the row", async () => {
   const { server } = await startOutbox();
-  await define(server, "ALTER TABLE answers ADD CHECK (answer <> 'bad')");
-  const { received } = await receiverFor(server, (_, response) => response.end(received.length > 1 ? "good" : "bad"));
+  await define(server, "ALTER TABLE answers ADD CONSTRAINT good CHECK (answer <> 'bad')");
+  const { received } = await receiverFor(server, (_, response) => response.end("bad"));
   await add(server, "a", 1);
-  await eventually(() => rows(server, "r.table('answers')('answer')")).toEqual(["good"]);
+  await eventually(() => rows(server, "r.table('outbox')('last_error')")).toEqual([expect.stringContaining("could not be stored")]);
+  await eventually(() => server.run("r.db('rethinkdb').table('jobs').filter({type: 'deliveries'})(0)('info')('failures')")).toMatchObject([{ error: expect.stringContaining("check") }]);
+
+  await define(server, "ALTER TABLE answers DROP CONSTRAINT good");
+  await eventually(() => rows(server, "r.table('answers')('answer')")).toEqual(["bad"]);
   expect(received[1]!.at - received[0]!.at).toBeGreaterThan(900);
+});
+
+test("a request keeps its digits, and outlasts a new function and a pause", async () => {
+  const { server } = await startOutbox();
+  let release: (() => void) | undefined;
+  const { received } = await receiverFor(server, (_, response) => (release = () => response.end("done")));
+  await define(server, `INSERT INTO outbox (body) VALUES ('{"big": 1234567890123456789, "price": 1.50}')`);
+  await eventually(() => received.map(({ raw }) => raw)).toEqual(['{"big": 1234567890123456789, "price": 1.50}']);
+
+  await define(server, "CREATE OR REPLACE FUNCTION store(request bigint, answer text) RETURNS void LANGUAGE sql AS $$ INSERT INTO answers VALUES ($1, upper($2)) $$");
+  await server.run("r.table('outbox').config().update({timers_paused: true})", "r.table('outbox').insert({body: {at: r.epochTime(0)}})");
+  await pause(1500);
+  release!();
+  await eventually(() => rows(server, "r.table('answers')('answer')")).toEqual(["DONE"]);
+  expect(received).toHaveLength(1);
+
+  await server.run("r.table('outbox').config().update({timers_paused: false})");
+  await eventually(() => received[1]?.body.at).toMatch(/^1970-01-01T00:00:00/);
 });
 
 test("many rows without an order or a function, and mails", async () => {

@@ -99,6 +99,9 @@ test("each kind of restore pauses the timers, and says so", async () => {
   await define(server, "RESTORE DATABASE copy FROM 'monday'");
   await expectPaused(server, "copy");
   expect(await callsOf(server, "ring")).toEqual([]);
+
+  expect((await photondb("restore", dump, "--force", "-i", "test.alarms", ...connect)).stderr).toContain("test.alarms are paused");
+  expect(await server.run("r.table('alarms').config()('timers_paused')")).toBe(true);
 });
 
 test("schema files carry timers, and resume none", async () => {
@@ -119,8 +122,11 @@ test("schema files carry timers, and resume none", async () => {
   await apply();
   expect(await server.run("r.table('alarms').config()")).toMatchObject({ due: { field: "later" }, timers_paused: true });
 
-  writeFileSync(tick, readFileSync(tick, "utf8").replace("UTC", "Nowhere"));
-  await expect(apply()).rejects.toThrow(/tick.sql:1.*unknown time zone/s);
+  const text = readFileSync(tick, "utf8");
+  for (const [from, to, message] of [[" UTC", "", "unknown time zone"], ["-- schedule:", "--Schedule", "one line like"]]) {
+    writeFileSync(tick, text.replace(from!, to!));
+    await expect(apply()).rejects.toThrow(new RegExp(`tick.sql:1.*${message}`, "s"));
+  }
   for (const file of [table, tick, join(schema, "test/ring.sql")]) rmSync(file);
   await apply();
   expect(await server.run("r.tableList()")).toEqual(["calls"]);

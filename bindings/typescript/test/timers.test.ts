@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { bearer, define, routesOf } from "./routes.js";
+import { bearer, define, restrictedKey, routesOf } from "./routes.js";
 import { Server } from "./servers.js";
 import { clientOf } from "./support.js";
 
@@ -105,6 +105,22 @@ describe("rows", () => {
     await expect(server.run("r.table('documents').insert({at: 5})")).rejects.toThrow("needs a time or null");
   });
 
+  test("a timer waits for a transaction that has its row", async () => {
+    await withTimers("locked");
+    await define(server, "INSERT INTO locked SELECT i, now() + interval '2 seconds' FROM generate_series(1, 3) i");
+    await define(server, "BEGIN; UPDATE locked SET at = NULL WHERE id = 1; SELECT FROM locked WHERE id = 2 FOR UPDATE; SELECT pg_sleep(3); COMMIT");
+    await eventually(() => callsOf("locked")).toEqual(expect.arrayContaining(["2", "3"]));
+    expect(await server.run("r.table('locked').hasFields('at').count()")).toBe(0);
+  });
+
+  test("in a user table, the function sees the rows of its row's user", async () => {
+    await define(server, `CREATE USER TABLE notes (id int PRIMARY KEY, title text, at timestamptz);
+      CREATE FUNCTION note(k int) RETURNS void LANGUAGE sql AS $$ UPDATE notes SET title = current_user() WHERE id = k $$; INSERT INTO notes VALUES (1, 'kept')`);
+    await configure("notes", "{due: {field: 'at', call: 'note'}}");
+    for (const user of ["ann", "bob"]) await routesOf(server, bearer(await restrictedKey(server, user))).sql("INSERT INTO notes VALUES (1, 'new', now())");
+    await eventually(() => rows("r.table('notes').orderBy('_user')('title')")).toEqual(["kept", "ann", "bob"]);
+  });
+
   test("timers outlast a pause, a truncation and a rewrite of their table", async () => {
     await withTimers("kept");
     await configure("kept", "{timers_paused: true}");
@@ -134,17 +150,21 @@ describe("rows", () => {
 
 test("a setting that cannot work is refused, and so is what would break one", async () => {
   await withTimers("guarded");
+  await define(server, "CREATE FUNCTION two(a int, b int) RETURNS void LANGUAGE sql AS 'SELECT'");
   const settings = [
     ["{due: r.literal({field: 'at'})}", "exactly the fields"],
     ["{due: {field: 'typo'}}", "no column `typo`"],
     ["{due: {call: 'typo'}}", "`test.typo` does not exist"],
     ["{due: null, schedule: {cron: '@daily', zone: 'UTC'}}", "function-NAME"],
     ["{timers_paused: 1}", "true or false"],
+    ["{due: {field: 'n'}}", "timestamptz"],
+    ["{due: {call: 'two'}}", "takes the key (id)"],
   ];
   for (const [setting, message] of settings) await expect(configure("guarded", setting!), setting).rejects.toThrow(message!);
   await expect(configure("function-guarded", "{schedule: {cron: '0 0 30 2 *', zone: 'UTC'}}")).rejects.toThrow("no next time");
 
-  for (const sql of ["DROP FUNCTION guarded", "ALTER FUNCTION guarded RENAME TO other", "ALTER TABLE guarded DROP at", "ALTER TABLE guarded RENAME at TO later"]) {
+  for (const sql of ["DROP FUNCTION guarded", "ALTER FUNCTION guarded RENAME TO other", "ALTER TABLE guarded DROP at", "ALTER TABLE guarded RENAME at TO later",
+    "ALTER TABLE guarded ALTER at TYPE text", "CREATE FUNCTION guarded(k text) RETURNS void LANGUAGE sql AS 'SELECT'"]) {
     await expect(define(server, sql), sql).rejects.toThrow("due");
   }
   await expect(configure("guarded", "{renamed_columns: {at: 'later'}}")).rejects.toThrow("due");
@@ -164,7 +184,7 @@ test("no user gets the rights of a function's owner", async () => {
   expect(await said(eve.reql("r.table('function-owned').config().update({schedule: {cron: '@daily', zone: 'UTC'}})"))).toContain(refusal);
   const edit = "r.table('function-owned').config().update(row => ({sql: {functions: row('sql')('functions').map(f => f.merge({body: 'BEGIN RETURN NULL; END'}))}}))";
   await eve.reql(edit);
-  await keyOfAdmin.sql("CREATE OR REPLACE FUNCTION owned(k int) RETURNS timestamptz LANGUAGE sql AS 'SELECT NULL::timestamptz'");
+  for (const user of [eve, keyOfAdmin]) await user.sql("CREATE OR REPLACE FUNCTION owned(k int) RETURNS timestamptz LANGUAGE sql AS 'SELECT NULL::timestamptz'");
   expect(await server.run("r.table('function-owned').config()('sql')('functions')(0)")).toMatchObject({ owner: "admin", body: expect.stringContaining("INSERT INTO calls") });
 
   // Her trigger does not run with them.

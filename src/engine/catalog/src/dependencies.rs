@@ -27,6 +27,8 @@ use crate::temporary::is_temporary_database;
 const FUNCTIONS: &str = "functions";
 const ENUMERATION: &str = "enumeration";
 const SEQUENCE: &str = "sequence";
+/// Begins the name of a part that no statement of SQL removes or adapts.
+const SETTING: &str = "setting";
 
 /// How a definition names what it needs.
 #[derive(PartialEq)]
@@ -103,7 +105,7 @@ impl Needs {
         if let Some(rule) = &table.timers.rule
             && let Some(call) = rule.function()
         {
-            let part = format!("setting `{}` of", rule.describe().0);
+            let part = format!("{SETTING} `{}` of", rule.describe().0);
             needs.add(&part, Name::Relative(String::new(), function_table(call)));
         }
         items(declarations.sql_note(FUNCTIONS)).iter().for_each(|function| needs.add_function(function));
@@ -300,6 +302,7 @@ fn refusal(old: &State, new: &State, part: &str, user: &Table, needed: &Table) -
     );
     let renaming = renaming(old, new, needed).or_else(|| renaming(old, new, user));
     CatalogError::Needed(match renaming {
+        _ if part.starts_with(SETTING) => format!("{need}. Remove that setting first."),
         Some(statement) if new.table_by_id(needed.id).is_some() => {
             format!("{need} under this name. Rename with SQL, which makes definitions follow: `{statement}`.")
         }

@@ -140,7 +140,7 @@ pub use tables::{TableChange, TableEdit, TableOptions};
 pub use temporary::{is_temporary_database, temporary_database_name};
 pub use timers::{
     DELIVER, DUE, REQUEST_BODY, SCHEDULE, TIMER_SETTINGS, TIMERS_PAUSED, TimerRule, Timers, TimersEdit,
-    pause_timers,
+    pause_timers, takes_arguments,
 };
 pub use users::{ADMIN, ITERATIONS_MAX, Password, UserChange, UserSettings, app_user_row, changes_users};
 pub use view::{DependentView, ViewDefinition, ViewRule, ViewRuleError};

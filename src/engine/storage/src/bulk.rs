@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 /// The size from which a value is bulk.
 pub(crate) const BULK_BYTES_MIN: usize = 128 * 1024;
 /// So many unwritten bytes of bulk values are worth a checkpoint.
-pub(crate) const CHECKPOINT_BULK_BYTES: u64 = 16 * 1024 * 1024;
+pub(crate) const CHECKPOINT_BULK_BYTES: u64 = 8 * 1024 * 1024;
 /// A longer run of reads, such as the download of a large file, is never cached.
 const RECENT_READS_MAX: usize = 1024;
 

@@ -15,7 +15,7 @@ use crate::index_replacement::replace_index;
 use crate::plugins::used_in;
 use crate::report::Severity;
 use crate::restorer::{Destination, Restorer};
-use crate::server::{Cause, configure, items, text};
+use crate::server::{Cause, configure, find, items, method, text};
 use crate::target::{SERVER_DATABASES, Target, UNFINISHED};
 
 const GRAPHQL: &str = "graphql";
@@ -318,6 +318,25 @@ impl<D: Destination> Restorer<'_, D> {
 
         let settings = Datum::object([(setting, rule), (TIMERS_PAUSED, Datum::Bool(true))]);
         if self.set(target, &format!("`{setting}`"), &settings)? {
+            self.report.add(Severity::Warning, paused_timers(&name.database, &name.table));
+        }
+        Ok(())
+    }
+
+    /// The saved rows of an existing table may be timers that have run since, or requests that were sent.
+    pub(crate) fn pause_present_timers(&mut self, target: &Target) -> Result<(), D::Error> {
+        if !target.existed || target.description.is_none() {
+            return Ok(());
+        }
+        let config =
+            find(self.destination, &method(TermType::Config, &target.term()))?.unwrap_or(Datum::Null);
+        if [DUE, DELIVER].iter().any(|setting| config.get(setting).is_some()) {
+            configure(
+                self.destination,
+                &target.term(),
+                &Datum::object([(TIMERS_PAUSED, Datum::Bool(true))]),
+            )?;
+            let name = self.label(target);
             self.report.add(Severity::Warning, paused_timers(&name.database, &name.table));
         }
         Ok(())

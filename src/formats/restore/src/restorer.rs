@@ -119,6 +119,7 @@ pub fn restore<D: Destination>(
     restorer.destination.created_databases(&created)?;
     restorer.created_databases.extend(created.into_iter().map(|name| (name.clone(), name)));
     restorer.create_all(targets)?;
+    targets.iter().try_for_each(|target| restorer.pause_present_timers(target))?;
     let derivations = Derivations::of(targets);
     let stored = (0..targets.len()).filter(|position| !derivations.is_computed(targets, *position));
     restorer.load(targets, &derivations, stored)?;

@@ -37,6 +37,7 @@ mod files;
 mod forward;
 mod graphql;
 mod health;
+mod hooks;
 mod idempotency_header;
 mod keys;
 pub mod limits;

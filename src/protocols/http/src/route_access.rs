@@ -33,6 +33,7 @@ const RESTRICTED: &[(Method, &str)] = &[
     (Method::PUT, "/api/databases/{db}/tables/{table}/documents/{id}"),
     (Method::PATCH, "/api/databases/{db}/tables/{table}/documents/{id}"),
     (Method::DELETE, "/api/databases/{db}/tables/{table}/documents/{id}"),
+    (Method::POST, "/api/databases/{db}/hooks/{function}"),
     (Method::POST, "/api/files"),
     (Method::POST, "/api/files/urls"),
     (Method::GET, "/api/files/{id}"),

@@ -16,8 +16,8 @@ use crate::error::HttpError;
 use crate::limits::{REQUEST_TIMEOUT, REQUESTS_MAX};
 use crate::mount::{self, Mount};
 use crate::{
-    accounts, backups, bundle, files, forward, graphql, health, keys, live, login, metrics, openapi, parse,
-    query, resources, schema_files, sql, sync, terms,
+    accounts, backups, bundle, files, forward, graphql, health, hooks, keys, live, login, metrics, openapi,
+    parse, query, resources, schema_files, sql, sync, terms,
 };
 
 /// What limits the requests of a route.
@@ -34,6 +34,7 @@ pub(crate) fn router(shared: Arc<Shared>, mounts: &[Mount]) -> Router {
         .route("/api/query", post(query::ask))
         .route("/api/cursors/{id}", get(query::next).delete(query::close))
         .route("/api/graphql/{db}", graphql::route())
+        .route("/api/databases/{db}/hooks/{function}", post(hooks::receive))
         .route("/api/parse", post(parse::parse))
         .route("/api/terms", get(terms::terms))
         .route("/api/session", get(login::session))

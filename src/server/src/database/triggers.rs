@@ -17,6 +17,8 @@ pub struct TriggerService {
     pub start: StartTriggers,
     /// Returns the result of a stored function.
     pub call: fn(&Arc<OpenDatabase>, StatementTables, FunctionCall<'_>) -> Result<Datum, ReqlError>,
+    /// Makes the commit of a statement wait for the sessions that lock a row. Returns whether none does so now.
+    pub lock_row: fn(&Arc<OpenDatabase>, &StatementTables, TableId, &Datum) -> Result<bool, ReqlError>,
 }
 
 type StartTriggers = fn(&Arc<OpenDatabase>, StatementTables, TableId) -> Option<Arc<dyn Triggers>>;

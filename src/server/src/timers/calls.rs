@@ -1,5 +1,6 @@
 //! One transaction with the calls for some rows.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use photondb_base::{Cancel, TableId};
@@ -10,7 +11,7 @@ use photondb_table::{ReadMode, Shards, TableError};
 
 use super::job::{Job, Times};
 use super::schedules;
-use super::statement::{flattened, transact};
+use super::statement::{flattened, lock_row, transact};
 use crate::database::OpenDatabase;
 
 /// A transaction begins no further call after this time, which keeps its conflicts cheap.
@@ -18,7 +19,7 @@ const BATCH_TIME: Duration = Duration::from_millis(50);
 
 /// The calls for some rows.
 pub(super) struct Calls<'a> {
-    pub(super) database: &'a OpenDatabase,
+    pub(super) database: &'a Arc<OpenDatabase>,
     pub(super) job: &'a Job,
     /// The table with the rows.
     pub(super) rows: TableId,
@@ -38,12 +39,21 @@ pub(super) struct Committed {
 pub(super) struct Failed {
     /// The position of the key that it has reached. `None` before the first call, and at the commit.
     pub(super) position: Option<usize>,
-    pub(super) error: ReqlError,
+    /// `None` if the others would have had to wait for that row.
+    pub(super) error: Option<ReqlError>,
+}
+
+/// What has become of one row.
+enum Call {
+    Made,
+    NotDue,
+    /// A session of SQL has locked it, and it is not alone in its transaction.
+    Locked,
 }
 
 impl From<ReqlError> for Failed {
     fn from(error: ReqlError) -> Self {
-        Self { position: None, error }
+        Self { position: None, error: Some(error) }
     }
 }
 
@@ -61,10 +71,16 @@ impl Calls<'_> {
         let began = Instant::now();
         let mut committed = Committed::default();
         for (position, key) in self.keys.iter().enumerate() {
-            let has_run = attempt.run(caller, None, |tables| self.call(&tables, key).map_err(flattened));
-            let has_run = has_run.flatten().map_err(|error| Failed { position: Some(position), error })?;
+            let caller = match &self.job.times {
+                Times::Rows { keys, .. } => keys.caller(self.database, caller, key),
+                Times::Schedule { .. } => caller.clone(),
+            };
+            match attempt.run(&caller, None, |tables| self.call(&tables, key).map_err(flattened)).flatten() {
+                Ok(Call::Made) => committed.runs += 1,
+                Ok(Call::NotDue) => {}
+                stopped => return Err(Failed { position: Some(position), error: stopped.err() }),
+            }
             committed.keys += 1;
-            committed.runs += u64::from(has_run);
             if began.elapsed() > BATCH_TIME {
                 break;
             }
@@ -85,14 +101,17 @@ impl Calls<'_> {
         Ok(())
     }
 
-    /// Returns whether the row was due.
-    fn call(&self, tables: &StatementTables, key: &Datum) -> Result<bool, AccessError> {
+    fn call(&self, tables: &StatementTables, key: &Datum) -> Result<Call, AccessError> {
         let job = self.job;
         let fork = tables.fork().ok_or(TableError::ReadOnly)?;
         let read = || fork.get(self.rows, key, ReadMode::Single, None);
         let now = tables.now_seconds();
-        let Some(row) = read()? else { return Ok(false) };
-        let Some(due) = job.time_of(&row).filter(|due| *due <= now) else { return Ok(false) };
+        let Some(row) = read()? else { return Ok(Call::NotDue) };
+        let Some(due) = job.time_of(&row).filter(|due| *due <= now) else { return Ok(Call::NotDue) };
+
+        if !lock_row(self.database, tables, self.rows, key)? && self.keys.len() > 1 {
+            return Ok(Call::Locked);
+        }
 
         let result = tables.call_for_timer(job.function.table, &job.arguments(&row))?;
 
@@ -113,6 +132,6 @@ impl Calls<'_> {
             let message = format!("The field `{}` must become null, or a later time than it was.", job.field);
             return Err(AccessError::Query(ReqlError::op_failed(message)));
         }
-        Ok(true)
+        Ok(Call::Made)
     }
 }

@@ -57,14 +57,18 @@ impl Failures {
         failure.phase = Phase::WaitingUntil(Instant::now() + pause);
     }
 
-    /// Shows a failure that its row has stored.
-    pub(super) fn show(&mut self, key: &Datum, attempts: u32, error: String, pause: Duration) {
-        if self.0.len() < ROWS_MAX || self.contains(key) {
-            self.0.insert(
-                key.detached(),
-                Failure { attempts, error, phase: Phase::WaitingUntil(Instant::now() + pause) },
-            );
+    /// Shows a failure that its row has stored. The error that is known for an attempt stays, since it may say more.
+    pub(super) fn show(&mut self, key: &Datum, attempts: u32, error: &str, pause: Duration) {
+        if self.0.len() >= ROWS_MAX && !self.contains(key) {
+            return;
         }
+
+        let known = self.0.remove(key).filter(|known| known.attempts == attempts).map(|known| known.error);
+        let error = known.unwrap_or_else(|| error.chars().take(ERROR_CHARS_MAX).collect());
+        self.0.insert(
+            key.detached(),
+            Failure { attempts, error, phase: Phase::WaitingUntil(Instant::now() + pause) },
+        );
     }
 
     pub(super) fn remove(&mut self, key: &Datum) {

@@ -3,12 +3,12 @@
 use std::ops::Bound;
 
 use photondb_base::{IndexId, TableId};
-use photondb_catalog::{State, Table, TimerRule};
+use photondb_catalog::{State, Table, TimerRule, takes_arguments};
 use photondb_datum::{Datum, Text};
 use photondb_table::{DatumRange, ReadOp, Source, timers};
 
 use super::schedules;
-use super::statement::{Function, key_fields};
+use super::statement::{Function, Keys};
 
 /// All that the calls of a table's timers depend on. If any of it changes, they begin anew.
 #[derive(Clone, PartialEq)]
@@ -25,8 +25,8 @@ pub(super) struct Job {
 /// Where the times are.
 #[derive(Clone, PartialEq)]
 pub(super) enum Times {
-    /// In the rows of the table. The function gets their `key_fields`.
-    Rows { index: IndexId, key_fields: Vec<Text> },
+    /// In the rows of the table.
+    Rows { index: IndexId, keys: Keys },
     /// In a row of the [schedules].
     Schedule { cron: Text, zone: Text },
 }
@@ -43,7 +43,7 @@ impl Job {
         Some(match table.timers.rule.clone()? {
             TimerRule::Due { field, .. } => {
                 let index = table.timers.index.as_ref().filter(|index| index.ready)?.id;
-                job(table.primary_key.clone(), field, Times::Rows { index, key_fields: key_fields(table) })
+                job(table.primary_key.clone(), field, Times::Rows { index, keys: Keys::of(table) })
             }
             TimerRule::Schedule { cron, zone } => {
                 job(schedules::KEY.into(), schedules::NEXT.into(), Times::Schedule { cron, zone })
@@ -71,14 +71,12 @@ impl Job {
 
     /// The arguments of the function for a row.
     pub(super) fn arguments(&self, row: &Datum) -> Datum {
-        let value = |field: &Text| row.get(field).unwrap_or(Datum::Null);
-        let has_parameters = |function: &Datum| {
-            function.get("parameters").as_ref().and_then(Datum::as_array).is_some_and(|all| !all.is_empty())
-        };
         match &self.times {
-            Times::Rows { key_fields, .. } => Datum::array(key_fields.iter().map(value)),
-            Times::Schedule { .. } if self.function.overloads.iter().all(has_parameters) => {
-                Datum::array([value(&self.field)])
+            Times::Rows { keys, .. } => Datum::array(keys.arguments(row)),
+            Times::Schedule { .. }
+                if self.function.overloads.iter().any(|function| takes_arguments(function, 1)) =>
+            {
+                Datum::array(row.get(&self.field))
             }
             Times::Schedule { .. } => Datum::from(Vec::<Datum>::new()),
         }

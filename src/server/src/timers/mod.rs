@@ -144,7 +144,7 @@ async fn wanted_work(
         let state = database.catalog.state();
         let work = state.tables_with_timers().filter_map(|table| {
             let timers = Job::of(&state, table).map(Work::Timers);
-            Some((table.id, timers.or_else(|| Route::of(&state, table).map(Work::Deliveries))?))
+            Some((table.id, timers.or_else(|| Route::of(table).map(Work::Deliveries))?))
         });
         work.collect()
     };

@@ -1,12 +1,13 @@
 //! The transactions in which the leader calls the function of a table, and changes its rows.
 
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use photondb_base::{Cancel, TableId};
 use photondb_catalog::{ADMIN, Principal, State, Table};
 use photondb_datum::{Datum, Text};
-use photondb_exec::{AccessError, StatementCaller, StatementTransaction};
+use photondb_exec::{AccessError, StatementCaller, StatementTables, StatementTransaction};
 use photondb_reql::ReqlError;
 use tokio::time::timeout;
 
@@ -22,7 +23,7 @@ pub(super) struct Function {
     /// The table that stands for it.
     pub(super) table: TableId,
     pub(super) overloads: Vec<Datum>,
-    owner: Option<Text>,
+    pub(super) owner: Option<Text>,
 }
 
 impl Function {
@@ -33,12 +34,52 @@ impl Function {
     }
 }
 
-/// The fields of a row that a function gets as its key.
-pub(super) fn key_fields(table: &Table) -> Vec<Text> {
-    match &table.declarations().key_columns[..] {
-        [] => vec![table.primary_key.clone()],
-        columns => columns.to_vec(),
+/// How the statements for the rows of a table see their keys.
+#[derive(Clone, PartialEq)]
+pub(super) struct Keys {
+    /// The fields that a function gets.
+    fields: Vec<Text>,
+    is_per_user: bool,
+}
+
+impl Keys {
+    pub(super) fn of(table: &Table) -> Self {
+        Self { fields: table.timer_key(), is_per_user: table.declarations().is_per_user() }
     }
+
+    pub(super) fn arguments(&self, row: &Datum) -> impl Iterator<Item = Datum> {
+        self.fields.iter().map(|field| row.get(field).unwrap_or(Datum::Null))
+    }
+
+    /// The caller for the row with a primary key. SQL only sees the rows of one user in a user table, so that becomes its `uid`.
+    pub(super) fn caller(
+        &self,
+        database: &OpenDatabase,
+        owner: &StatementCaller,
+        key: &Datum,
+    ) -> StatementCaller {
+        // A restricted owner would gain what the rules allow that user.
+        let may_act = self.is_per_user && owner.restricted_limits().is_none();
+        match key.as_array().and_then(|parts| parts.get(0)) {
+            Some(uid) if may_act => {
+                let principal = owner.principal().with_auth(Datum::object([("uid", uid)]));
+                database.executor.caller_as_owner(owner, principal)
+            }
+            _ => owner.clone(),
+        }
+    }
+}
+
+/// Makes the commit wait for the sessions of SQL that lock a row, whose own commits would fail otherwise. Returns whether
+/// none does so now.
+pub(super) fn lock_row(
+    database: &Arc<OpenDatabase>,
+    tables: &StatementTables,
+    table: TableId,
+    key: &Datum,
+) -> Result<bool, AccessError> {
+    let Some(sql) = database.sources.process.triggers.get() else { return Ok(true) };
+    (sql.lock_row)(database, tables, table, key).map_err(AccessError::Query)
 }
 
 /// Commits `work` as the owner of a function, or as `admin` if there is none. Blocks until that is durable.

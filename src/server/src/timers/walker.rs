@@ -28,6 +28,8 @@ use crate::own_rows;
 const BATCH_ROWS_MAX: usize = 256;
 /// A batch that takes longer is rolled back, and its running row counts as slow.
 const BATCH_TIMEOUT: Duration = Duration::from_secs(1);
+/// Each slow row halves that for the next ones, down to this.
+const BATCH_TIMEOUT_MIN: Duration = Duration::from_millis(125);
 /// Maximum number of rows that are called by themselves at the same time.
 const SINGLE_CALLS_MAX: usize = 4;
 
@@ -161,7 +163,8 @@ impl Walker {
 
     async fn call_in_batches(self: &Arc<Self>, rows: TableId, keys: Arc<[Datum]>) {
         // A schedule has no other row that could wait.
-        let limit = if matches!(self.job.times, Times::Rows { .. }) { BATCH_TIMEOUT } else { CALL_TIMEOUT };
+        let mut limit =
+            if matches!(self.job.times, Times::Rows { .. }) { BATCH_TIMEOUT } else { CALL_TIMEOUT };
 
         // The last range comes first.
         let mut waiting = Vec::new();
@@ -176,8 +179,12 @@ impl Walker {
                     waiting.push(start + committed.keys..end);
                     continue;
                 }
-                Outcome::Failed(Failed { position, error }) => (position, Some(error.message)),
-                Outcome::TimedOut(position) => (position, (limit == CALL_TIMEOUT).then(timeout_error)),
+                Outcome::Failed(Failed { position, error }) => (position, error.map(|error| error.message)),
+                Outcome::TimedOut(position) if limit == CALL_TIMEOUT => (position, Some(timeout_error())),
+                Outcome::TimedOut(position) => {
+                    limit = (limit / 2).max(BATCH_TIMEOUT_MIN);
+                    (position, None)
+                }
             };
             let culprit = match position {
                 Some(position) => start + position,
@@ -223,7 +230,9 @@ impl Walker {
                 // The batches have skipped this row so far, and it may be due again.
                 self.alarm.ring();
             }
-            Outcome::Failed(failed) => self.note_failure(&key, Some(&failed.error.message)),
+            Outcome::Failed(failed) => {
+                self.note_failure(&key, failed.error.as_ref().map(|error| error.message.as_str()))
+            }
             Outcome::TimedOut(_) => self.note_failure(&key, Some(&timeout_error())),
         }
     }

@@ -24,6 +24,7 @@ static TABLES: &[&[Function]] = &[
     crate::numbers::vector::FUNCTIONS,
     crate::strings::binary::FUNCTIONS,
     crate::strings::quoting::FUNCTIONS,
+    crate::strings::signatures::FUNCTIONS,
     crate::strings::slicing::FUNCTIONS,
     crate::strings::text::FUNCTIONS,
     crate::patterns::like::FUNCTIONS,

@@ -36,7 +36,7 @@ const GROUPS: &[(&str, &str)] = &[
     ("point box circle polygon lseg st_*", "Geometry is available in ReQL."),
     ("host masklen netmask network inet_merge", "There are no types for network addresses. Use text."),
     (
-        "crypt digest hmac gen_salt gen_random_bytes levenshtein soundex pgp_* dblink* crosstab* hstore* similarity word_similarity unaccent",
+        "crypt digest gen_salt gen_random_bytes levenshtein soundex pgp_* dblink* crosstab* hstore* similarity word_similarity unaccent",
         "Extensions cannot be installed.",
     ),
     (

@@ -49,5 +49,6 @@ pub fn register(process: &ProcessState) {
     process.triggers.get_or_init(|| photondb_server::database::TriggerService {
         start: host::triggers_for_reql,
         call: host::call_for_reql,
+        lock_row: host::lock_row_for_timer,
     });
 }

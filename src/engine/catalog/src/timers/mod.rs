@@ -3,6 +3,7 @@
 //! A timer has no caller, so its function runs with the rights of its owner. Only that owner and administrators can start
 //! timers, or change the function meanwhile. Only administrators can connect a table to a destination.
 
+mod checks;
 mod rule;
 
 use std::sync::Arc;
@@ -12,6 +13,8 @@ use photondb_datum::{Datum, DatumRef, Text};
 use photondb_storage::{Batch, Engine};
 use photondb_table::{IndexLayout, timers};
 
+pub(crate) use self::checks::check;
+pub use self::checks::takes_arguments;
 pub use self::rule::{DELIVER, DUE, REQUEST_BODY, SCHEDULE, TIMER_SETTINGS, TIMERS_PAUSED, TimerRule};
 use crate::codec::{self, FORMAT_VERSION_TIMERS};
 use crate::command::Edit;
@@ -19,9 +22,7 @@ use crate::declarations::function_users::FUNCTION_TABLE_PREFIX;
 use crate::error::CatalogError;
 use crate::hidden_index::HiddenIndex;
 use crate::model::Table;
-use crate::principal::Principal;
 use crate::sql_text::function_table;
-use crate::staging::is_staged;
 use crate::state::State;
 
 type Result<T> = std::result::Result<T, CatalogError>;
@@ -90,6 +91,16 @@ impl Table {
         functions.as_ref().and_then(Datum::as_array).map(|all| all.to_vec()).unwrap_or_default()
     }
 
+    /// The fields that the function of its timers gets. In a user table, the user is its caller instead.
+    pub fn timer_key(&self) -> Vec<Text> {
+        let declarations = self.declarations();
+        match &declarations.key_columns[..] {
+            [] => vec![self.primary_key.clone()],
+            [_, own @ ..] if declarations.is_per_user() => own.to_vec(),
+            columns => columns.to_vec(),
+        }
+    }
+
     /// The name of these functions.
     pub fn function_name(&self) -> &str {
         self.name.strip_prefix(FUNCTION_TABLE_PREFIX).unwrap_or(&self.name)
@@ -155,119 +166,6 @@ pub(crate) fn set(edit: &mut Edit, table: &mut Table, changes: TimersEdit) -> Re
     table.timers.rule = rule;
     table.timers.is_paused = is_paused;
     Ok(())
-}
-
-/// Fails if a command starts timers that cannot work, or lends the rights of a function's owner to its author.
-pub(crate) fn check(old: &State, new: &State, author: Option<&Principal>) -> Result<()> {
-    if new.format_version < FORMAT_VERSION_TIMERS {
-        return Ok(());
-    }
-
-    for (before, after) in old.changed_tables(new) {
-        let Some(table) = after else { continue };
-
-        // A copy that takes the place of its original continues its timers.
-        let before = match before {
-            Some(before) if !is_staged(&before.name) => Some(before),
-            _ => old.table(&new.database_name(table), &table.name).ok(),
-        };
-        if let Some(rule) = &table.timers.rule
-            && before.is_none_or(|before| starts_timers(before, table))
-        {
-            check_rule(new, table, rule)?;
-            if matches!(rule, TimerRule::Deliver { .. })
-                && author.is_some_and(|it| !old.has_all_permissions(it))
-            {
-                return Err(refused(format!(
-                    "Only `admin` and the role `system` can set `{DELIVER}` or resume it, and not with a key or a token."
-                )));
-            }
-            new.timer_function(table).map_or(Ok(()), |function| check_owner(old, author, function))?;
-        }
-
-        let is_called = || {
-            let mut functions = new.tables_with_timers().filter_map(|caller| new.timer_function(caller));
-            functions.any(|function| function.id == table.id)
-        };
-        if before.is_none_or(|before| has_new_code(before, table)) && is_called() {
-            check_owner(old, author, table)?;
-        }
-    }
-    Ok(())
-}
-
-fn starts_timers(before: &Table, after: &Table) -> bool {
-    before.timers.rule != after.timers.rule
-        || before.database != after.database
-        || before.timers.is_paused && !after.timers.is_paused
-}
-
-/// Grants do not count, nor do the functions that have lost their owner and cannot run.
-fn has_new_code(before: &Table, after: &Table) -> bool {
-    let code = |table: &Table| -> Vec<_> {
-        let overloads = table.overloads();
-        overloads
-            .iter()
-            .filter_map(|function| Some(function.as_object()?.clone().without("grants")))
-            .collect()
-    };
-    let known = code(before);
-    code(after).iter().any(|function| function.get("owner") != Some("".into()) && !known.contains(function))
-}
-
-fn check_rule(state: &State, table: &Table, rule: &TimerRule) -> Result<()> {
-    let name = &table.name;
-    let (setting, _) = rule.describe();
-    let is_function = !table.overloads().is_empty();
-    if matches!(rule, TimerRule::Schedule { .. }) {
-        let advice =
-            format!("`{SCHEDULE}` is for the table `{FUNCTION_TABLE_PREFIX}NAME` of a stored function");
-        return if is_function { Ok(()) } else { Err(refused(format!("{advice}, which `{name}` is not."))) };
-    }
-
-    let is_derived = table.view.is_some() || table.sql_view_query().is_some() || table.holds_deleted_rows();
-    if is_derived || is_function || table.sync.is_replica {
-        return Err(refused(format!(
-            "Table `{name}` can't have `{setting}`, because its rows cannot be updated."
-        )));
-    }
-    let declarations = table.declarations();
-    if let TimerRule::Due { field, .. } = rule
-        && (*field == table.primary_key || declarations.key_columns.contains(field))
-    {
-        return Err(refused(format!(
-            "The field of `{DUE}` changes, so it can't be a part of the primary key."
-        )));
-    }
-    if declarations.sql.is_some()
-        && let Some(field) = rule.columns().into_iter().find(|field| declarations.column(field).is_none())
-    {
-        return Err(refused(format!("Table `{name}` has no column `{field}`, which `{setting}` needs.")));
-    }
-
-    match rule.function() {
-        Some(call) if state.timer_function(table).is_none() => Err(refused(format!(
-            "Function `{}.{call}` does not exist. Create it with SQL, in the schema of its table.",
-            state.database_name(table)
-        ))),
-        _ => Ok(()),
-    }
-}
-
-/// A key or a token has fewer rights than its user, with which the function would run.
-fn check_owner(state: &State, author: Option<&Principal>, function: &Table) -> Result<()> {
-    let Some(author) = author else { return Ok(()) };
-    let has_password = author.limits().is_none() && !author.is_acting();
-    if state.has_all_permissions(author)
-        || has_password && function.function_owner().as_ref() == Some(author.user())
-    {
-        return Ok(());
-    }
-    Err(refused(format!(
-        "Timers run the function `{}` with the rights of its owner. So only that user or an administrator can start them or \
-         change it, and not with a key or a token.",
-        function.function_name()
-    )))
 }
 
 /// Pauses all timers in the data of a server that does not run. Returns the database and the name of their tables.

@@ -63,7 +63,8 @@ impl TimerRule {
         })?;
         if let Self::Schedule { cron, zone } = &rule {
             let first = Schedule::parse(cron, zone).and_then(|schedule| schedule.next_after(0));
-            first.map_err(|error| format!("In `{SCHEDULE}`: {error}."))?;
+            first
+                .map_err(|error| format!("In `{SCHEDULE}`: {}.", error.to_string().trim_end_matches('.')))?;
         }
         Ok(Some(rule))
     }

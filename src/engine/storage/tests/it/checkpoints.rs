@@ -50,7 +50,7 @@ fn bulk_values_pass_through_little_memory() {
     let part = vec![7; 128 << 10];
     for number in 0..1100 {
         put(&engine, number, &part);
-        assert!(engine.statistics().dirty_bytes < 20 << 20);
+        assert!(engine.statistics().dirty_bytes < 10 << 20);
     }
     engine.checkpoint().unwrap();
 

@@ -80,6 +80,10 @@ fn describe(job: &Datum) -> Datum {
             let [from, to] = ["source_server", "destination_server"].map(text);
             Datum::string(format!("{table} from {from} to {to}, {percent:.0} %"))
         }
+        Some("timers" | "deliveries") => {
+            let paused = if info("paused").is_truthy() { ", paused" } else { "" };
+            Datum::string(format!("{table}, {} failing{paused}", text("failing")))
+        }
         _ => Datum::string(format!("{} of {table}, {percent:.0} %", text("index"))),
     };
     Datum::object([

@@ -31,7 +31,8 @@ pub(super) enum Payload {
 /// Name, schema and description of a parameter in the query string.
 type QueryParameter = (&'static str, fn() -> Value, &'static str);
 
-pub(super) const QUERY_PARAMETERS: [QueryParameter; 51] = [
+pub(super) const QUERY_PARAMETERS: [QueryParameter; 52] = [
+    ("key", || json!({"type":"string"}), "The key of visitors, for a sender that cannot set a header."),
     ("type", || json!({"type":"string"}), "The media type of the file, in place of `Content-Type`."),
     ("table", || json!({"type":"string"}), "The table for which the file is meant."),
     ("column", || json!({"type":"string"}), "Its column, whose limits then apply before the body is read."),
@@ -226,6 +227,7 @@ operations! {
     "post" "/api/transactions" "beginTransaction" "transactions" "Begins a transaction." [] [] &[("201", "The new transaction.", &[Payload::Json("Transaction")])];
     "post" "/api/transactions/{id}/commit" "commitTransaction" "transactions" "Commits a transaction. After a conflict, the status is 409 and nothing is written." [] [] NOTHING;
     "delete" "/api/transactions/{id}" "rollBackTransaction" "transactions" "Rolls a transaction back." [] [] NOTHING;
+    "post" "/api/databases/{db}/hooks/{function}" "receiveWebhook" "queries" "Calls a stored function with the bytes of the body, and the headers." [&["key"]] [ANY_FILE] &[("200", "The result of the function.", &[Payload::Text("application/json")])];
     "post" "/api/files" "uploadFile" "files" "Uploads a file, which a write can then store in a column. With `Tus-Resumable`, it begins a resumable upload." [&["name", "type", "db", "table", "column"]] [ANY_FILE] &[("201", "The value for a row.", &[Payload::Json("File")])];
     "post" "/api/files/urls" "fileUrls" "files" "URLs that read files as the caller, without a header." [] [Payload::Json("FileIds")] &[("200", "One for each id.", &[Payload::Json("FileUrls")])];
     "get" "/api/files/{id}" "downloadFile" "files" "The bytes of a file whose row the caller may read." [&["link", "thumbnail", "download"]] [] &[("200", "The file.", &[Payload::Bytes("*/*")]), ("206", "The range that was asked for.", &[Payload::Bytes("*/*")]), ("304", "It has the given `ETag`.", &[])];

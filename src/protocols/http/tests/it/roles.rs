@@ -237,6 +237,7 @@ const OPEN: &[&str] = &[
     "put /api/databases/{db}/tables/{table}/documents/{id}",
     "patch /api/databases/{db}/tables/{table}/documents/{id}",
     "delete /api/databases/{db}/tables/{table}/documents/{id}",
+    "post /api/databases/{db}/hooks/{function}",
     "post /api/files",
     "delete /api/files/uploads/{id}",
     "get /api/files/uploads/{id}",

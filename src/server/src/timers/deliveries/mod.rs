@@ -84,12 +84,14 @@ impl Courier {
 
             while turns.try_join_next().is_some() {}
             let now = self.database.clock.now_seconds();
+            // During a pause, the running requests end as usual.
+            let is_paused = self.route.setting(&self.database).map_or(true, |setting| setting.is_paused);
             let pause = {
                 let mut agenda = self.agenda.lock();
-                while let Some((lane, turn)) = agenda.start_next(now) {
+                while !is_paused && let Some((lane, turn)) = agenda.start_next(now) {
                     turns.spawn(Arc::clone(&self).take_turn(lane, turn));
                 }
-                if has_outage { OUTAGE_PAUSE } else { agenda.pause(now) }
+                if has_outage || is_paused { OUTAGE_PAUSE } else { agenda.pause(now) }
             };
             drop(timeout(pause, self.has_work.notified()).await);
         }
@@ -145,21 +147,26 @@ impl Courier {
     async fn serve(self: &Arc<Self>, lane: Lane, turn: Turn) -> Result<Next, ReqlError> {
         // A worker returns what it has read only when that is durable.
         let read = move |courier: &Arc<Self>| {
-            courier.route.check_current(&courier.database)?;
             courier.route.first_row(&courier.database, Bound::Included(lane), Bound::Included(lane))
         };
         let Some(row) = self.on_worker(read).await? else { return Ok(Next::Nothing) };
-        let request = Arc::new(Request::new(&self.route, row));
+
+        // The row may have been written after a pause.
+        let setting = self.route.setting(&self.database)?;
+        if setting.is_paused {
+            return Ok(Next::Now);
+        }
+        let request = Arc::new(Request::new(&self.route, setting.name, row));
 
         let now = self.database.clock.now_seconds();
         let retry_at = request.retry_at().unwrap_or(now);
         if retry_at > now || request.attempts() > 0 && turn == Turn::First {
-            self.show_failure(&request.key, request.attempts(), request.last_error(), retry_at - now);
+            self.show_failure(&request.key, request.attempts(), &request.last_error(), retry_at - now);
             return Ok(Next::At(retry_at));
         }
 
-        let outcome = match self.sender.send(&self.context, &self.database, &self.route.to, &request).await {
-            Ok(answer) => self.complete(&request, answer).await.map_err(Refusal::from),
+        let outcome = match self.sender.send(&self.context, &self.database, &setting.to, &request).await {
+            Ok(answer) => self.complete(&request, answer).await.map_err(Refusal::of_function),
             Err(refusal) => Err(refusal),
         };
         match outcome {
@@ -185,9 +192,9 @@ impl Courier {
     /// Stores a failure in its row.
     async fn defer(self: &Arc<Self>, request: &Arc<Request>, refusal: Refusal) -> Next {
         self.context.process.timers.failed_deliveries.add(1);
+        let mut error = refusal.detail.clone().unwrap_or_else(|| refusal.reason.clone());
         let failure = request.failure(refusal, self.database.clock.now_seconds());
         let attempts = failure.attempts;
-        let mut error = failure.error.clone();
         let mut retry_at = failure.retry_at;
 
         let courier = Arc::clone(self);
@@ -201,11 +208,11 @@ impl Courier {
             error = format!("{error} That could not be stored in the row: {}", cause.message);
             retry_at = retry_at.max(now + REVIEW_PERIOD.as_secs_f64());
         }
-        self.show_failure(&request.key, attempts + u32::from(stored.is_err()), error, retry_at - now);
+        self.show_failure(&request.key, attempts + u32::from(stored.is_err()), &error, retry_at - now);
         Next::At(retry_at)
     }
 
-    fn show_failure(&self, key: &Datum, attempts: u32, error: String, pause_seconds: f64) {
+    fn show_failure(&self, key: &Datum, attempts: u32, error: &str, pause_seconds: f64) {
         if attempts > 0 {
             let pause = Duration::from_secs_f64(pause_seconds.clamp(0.0, request::RETRY_AFTER_SECONDS_MAX));
             self.progress.failures.lock().show(key, attempts, error, pause);

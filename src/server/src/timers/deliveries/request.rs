@@ -33,8 +33,8 @@ pub(super) struct Failure {
 }
 
 impl Request {
-    pub(super) fn new(route: &Route, row: Datum) -> Self {
-        Self { key: row.get(&route.primary_key).unwrap_or(Datum::Null), row, table_name: route.name.clone() }
+    pub(super) fn new(route: &Route, table_name: [Text; 2], row: Datum) -> Self {
+        Self { key: row.get(&route.primary_key).unwrap_or(Datum::Null), row, table_name }
     }
 
     pub(super) fn body(&self) -> Option<Datum> {

@@ -1,9 +1,10 @@
 //! Where the rows of one table go, and the transactions that end an attempt.
 
 use std::ops::Bound;
+use std::sync::Arc;
 
 use photondb_base::{Cancel, IndexId, TableId};
-use photondb_catalog::{State, Table, TimerRule};
+use photondb_catalog::{Table, TimerRule};
 use photondb_datum::{Datum, Text};
 use photondb_exec::{AccessError, RowEdit, StatementTables};
 use photondb_reql::ReqlError;
@@ -14,52 +15,59 @@ use super::request::{Failure, Request};
 use crate::database::OpenDatabase;
 use crate::own_rows;
 use crate::timers::failed;
-use crate::timers::statement::{Function, flattened, key_fields, transact};
+use crate::timers::statement::{Function, Keys, flattened, lock_row, transact};
 
-/// All that the deliveries of a table depend on.
+/// How a courier finds the rows of a table. A new courier would send the running requests again, so this has nothing else.
 #[derive(Clone, PartialEq)]
 pub(in crate::timers) struct Route {
     pub(super) table: TableId,
-    /// Its database and its name.
-    pub(super) name: [Text; 2],
     pub(super) primary_key: Text,
-    pub(super) to: Text,
-    then: Option<Function>,
-    key_fields: Vec<Text>,
+    keys: Keys,
     index: IndexId,
     /// The field of that index.
     order: Text,
 }
 
+/// The rest of the setting, at one moment.
+pub(super) struct Setting {
+    /// The names of the database and the table.
+    pub(super) name: [Text; 2],
+    pub(super) to: Text,
+    pub(super) is_paused: bool,
+    then: Option<Function>,
+}
+
 impl Route {
-    /// `None` while a table delivers nothing.
-    pub(in crate::timers) fn of(state: &State, table: &Table) -> Option<Self> {
-        let Some(TimerRule::Deliver { to, then, .. }) = &table.timers.rule else { return None };
-        let function = Function::of(state, table);
-        if table.timers.is_paused || table.is_staged() || then.is_some() && function.is_none() {
+    /// `None` for a table that delivers nothing, or not yet.
+    pub(in crate::timers) fn of(table: &Table) -> Option<Self> {
+        if !matches!(table.timers.rule, Some(TimerRule::Deliver { .. })) || table.is_staged() {
             return None;
         }
 
         let index = table.timers.index.as_ref().filter(|index| index.ready)?;
         Some(Self {
             table: table.id,
-            name: [state.database_name(table), table.name.clone()],
             primary_key: table.primary_key.clone(),
-            to: to.clone(),
-            then: function,
-            key_fields: key_fields(table),
+            keys: Keys::of(table),
             index: index.id,
             order: index.field.clone(),
         })
     }
 
-    /// A courier learns of a pause or another change only a moment later.
-    pub(super) fn check_current(&self, database: &OpenDatabase) -> Result<(), ReqlError> {
+    pub(super) fn setting(&self, database: &OpenDatabase) -> Result<Setting, ReqlError> {
         let state = database.catalog.state();
-        if state.table_by_id(self.table).and_then(|table| Self::of(&state, table)).as_ref() != Some(self) {
-            return Err(failed("The deliveries have changed meanwhile."));
-        }
-        Ok(())
+        let changed = || failed("The table or its function has changed.");
+        let table = state
+            .table_by_id(self.table)
+            .filter(|table| Self::of(table).as_ref() == Some(self))
+            .ok_or_else(changed)?;
+        let Some(TimerRule::Deliver { to, then, .. }) = &table.timers.rule else { return Err(changed()) };
+        Ok(Setting {
+            name: [state.database_name(table), table.name.clone()],
+            to: to.clone(),
+            is_paused: table.timers.is_paused,
+            then: then.as_ref().map(|_| Function::of(&state, table).ok_or_else(changed)).transpose()?,
+        })
     }
 
     pub(super) fn lane_of(&self, row: &Datum) -> Lane {
@@ -82,15 +90,15 @@ impl Route {
     /// Passes the answer to the function, and deletes the row.
     pub(super) fn complete(
         &self,
-        database: &OpenDatabase,
+        database: &Arc<OpenDatabase>,
         request: &Request,
         answer: &str,
         cancel: &Cancel,
     ) -> Result<(), ReqlError> {
-        self.if_unchanged(database, request, cancel, |tables| {
-            if let Some(function) = &self.then {
-                let key = self.key_fields.iter().map(|field| request.row.get(field).unwrap_or(Datum::Null));
-                tables.call_for_timer(function.table, &Datum::array(key.chain([answer.into()])))?;
+        self.if_unchanged(database, request, cancel, |tables, function| {
+            if let Some(function) = function {
+                let arguments = self.keys.arguments(&request.row).chain([answer.into()]);
+                tables.call_for_timer(function.table, &Datum::array(arguments))?;
             }
             tables.change_for_timer(self.table, request.key.clone(), RowEdit::Delete)?;
 
@@ -105,12 +113,12 @@ impl Route {
     /// Stores the failure of an attempt.
     pub(super) fn defer(
         &self,
-        database: &OpenDatabase,
+        database: &Arc<OpenDatabase>,
         request: &Request,
         failure: &Failure,
         cancel: &Cancel,
     ) -> Result<(), ReqlError> {
-        self.if_unchanged(database, request, cancel, |tables| {
+        self.if_unchanged(database, request, cancel, |tables, _| {
             tables.change_for_timer(self.table, request.key.clone(), RowEdit::Update(failure.fields()))
         })
     }
@@ -118,20 +126,31 @@ impl Route {
     /// Commits `work`, unless the row is gone or has become another request.
     fn if_unchanged(
         &self,
-        database: &OpenDatabase,
+        database: &Arc<OpenDatabase>,
         request: &Request,
         cancel: &Cancel,
-        work: impl Fn(&StatementTables) -> Result<(), AccessError>,
+        work: impl Fn(&StatementTables, Option<&Function>) -> Result<(), AccessError>,
     ) -> Result<(), ReqlError> {
-        transact(database, self.then.as_ref(), cancel, |caller, attempt| {
+        let function = self.setting(database)?.then;
+        transact(database, function.as_ref(), cancel, |owner, attempt| {
             let statement = |tables: StatementTables| match self.stored_row(&tables, request)? {
-                Some(row) if request.is_same_as(&row) => work(&tables),
+                Some(row) if request.is_same_as(&row) => {
+                    lock_row(database, &tables, self.table, &request.key)?;
+                    work(&tables, function.as_ref())
+                }
                 _ => Ok(()),
             };
-            attempt.run(caller, None, statement)?.map_err(flattened)?;
+            attempt
+                .run(&self.keys.caller(database, owner, &request.key), None, statement)?
+                .map_err(flattened)?;
 
             // The call has used the newest body of the function, which may belong to another owner.
-            self.check_current(database)
+            let owner_of =
+                |function: &Option<Function>| function.as_ref().map(|function| function.owner.clone());
+            if owner_of(&self.setting(database)?.then) != owner_of(&function) {
+                return Err(failed("The function has got another owner during the call."));
+            }
+            Ok(())
         })
     }
 

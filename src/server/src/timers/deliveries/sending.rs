@@ -8,10 +8,11 @@ use hmac::{Hmac, KeyInit, Mac};
 use photondb_accounts::MailText;
 use photondb_base::SystemRandom;
 use photondb_catalog::REQUEST_BODY;
-use photondb_datum::{Datum, Text, json};
+use photondb_datum::{Datum, Text};
 use photondb_exec::{FetchBody, FetchMethod, FetchRequest, Fetcher};
 use photondb_fetch::HttpFetcher;
 use photondb_reql::ReqlError;
+use photondb_sql_value::{Kind, Type, Value, stored};
 use sha2::Sha256;
 
 use super::destinations::{Destination, MAIL};
@@ -27,13 +28,23 @@ const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// Why an attempt has failed. All who may read the row see that, so it quotes neither the destination nor its answer.
 pub(super) struct Refusal {
     pub(super) reason: String,
+    /// What only the owner of the function and administrators see instead.
+    pub(super) detail: Option<String>,
     /// For how long the receiver wants to be left alone.
     pub(super) pause_seconds: f64,
 }
 
+impl Refusal {
+    /// The error of a function may quote the answer.
+    pub(super) fn of_function(error: String) -> Self {
+        let reason = "The answer could not be stored. The page Jobs has the error.".to_owned();
+        Self { detail: Some(error), ..reason.into() }
+    }
+}
+
 impl From<String> for Refusal {
     fn from(reason: String) -> Self {
-        Self { reason, pause_seconds: 0.0 }
+        Self { reason, detail: None, pause_seconds: 0.0 }
     }
 }
 
@@ -66,7 +77,7 @@ impl Sender {
         let sources = Arc::clone(&database.sources);
         let name = to.clone();
         let destination = context.workers.run(move || Destination::find(&sources, &name)).await??;
-        let body = json::to_string(&body).map_err(|error| error.to_string())?;
+        let body = json_text(&body).ok_or_else(|| format!("The `{REQUEST_BODY}` has no form in JSON."))?;
         let post = signed(destination, &request.id(&body), database.clock.now_seconds() as i64, body);
 
         // A receiver may take minutes, for which no worker of queries should wait.
@@ -82,12 +93,20 @@ impl Sender {
             let pause_seconds =
                 response.header("retry-after").and_then(|text| retry_after(text, now)).unwrap_or(0.0);
             return Err(Refusal {
-                reason: format!("The answer has the status {}.", response.status),
                 pause_seconds,
+                ..format!("The answer has the status {}.", response.status).into()
             });
         }
         // The request has succeeded, so no byte of its answer may make it fail. SQL's texts cannot have a zero.
         Ok(String::from_utf8_lossy(&response.body).replace('\0', "\u{fffd}"))
+    }
+}
+
+/// The text that SQL has for a value as `jsonb`. Unlike ReQL's, it has long numbers and times in their usual forms.
+fn json_text(body: &Datum) -> Option<String> {
+    match stored::from_datum(body, Type::new(Kind::Jsonb))? {
+        Value::Jsonb(json) => json.to_text().ok(),
+        _ => None,
     }
 }
 

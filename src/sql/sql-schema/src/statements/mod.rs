@@ -53,7 +53,9 @@ const EXTENSIONS: [(&str, Option<&str>); 7] = [
     ),
     (
         "pgcrypto",
-        Some("gen_random_uuid() is built in; the other functions of \"pgcrypto\" are not supported"),
+        Some(
+            "gen_random_uuid() and hmac() are built in; the other functions of \"pgcrypto\" are not supported",
+        ),
     ),
     ("pg_trgm", Some("the indexes of \"pg_trgm\" stay empty, and its functions are not supported")),
     ("btree_gin", Some("the indexes of \"btree_gin\" stay empty")),

@@ -59,6 +59,7 @@ use self::system::jobs::JobHistory;
 use self::task::Task;
 use crate::errors::{cancelled, from_reql, outcome_unknown};
 use crate::request::{Request, Response, Work};
+pub(crate) use locks::lock_row_for_timer;
 
 /// The database of a session that names none.
 pub(crate) const DEFAULT_DATABASE: &str = "test";

@@ -73,8 +73,10 @@ fn schedule(path: &str, text: &str) -> Result<Option<(usize, Datum)>, Mistake> {
     let mut is_at_start = true;
     for (index, line) in text.lines().map(str::trim).enumerate() {
         is_at_start &= line.is_empty() || line.starts_with("--");
-        let Some(rest) = line.strip_prefix(SCHEDULE_COMMENT) else { continue };
-        match rest.trim().rsplit_once(' ') {
+        if !looks_like_schedule(line) {
+            continue;
+        }
+        match line.strip_prefix(SCHEDULE_COMMENT).and_then(|rest| rest.trim().rsplit_once(' ')) {
             Some((cron, zone)) if is_at_start && found.is_none() => {
                 found =
                     Some((index + 1, Datum::object([("cron", cron.trim().into()), ("zone", zone.into())])));
@@ -90,6 +92,17 @@ fn schedule(path: &str, text: &str) -> Result<Option<(usize, Datum)>, Mistake> {
         }
     }
     Ok(found)
+}
+
+/// A misspelled line would otherwise be a mere comment, and the function would never run.
+fn looks_like_schedule(line: &str) -> bool {
+    let Some(comment) = line.strip_prefix("--").or_else(|| line.strip_prefix("/*")) else { return false };
+    let comment = comment.trim_start().to_ascii_lowercase();
+    let rest = comment.strip_prefix(SCHEDULE).map(|rest| rest.trim_start_matches([' ', ':', '=']));
+    line.starts_with(SCHEDULE_COMMENT)
+        || rest.is_some_and(|rest| {
+            rest.starts_with(|first: char| first.is_ascii_digit() || "*@".contains(first))
+        })
 }
 
 /// The number of characters in the empty lines and comments with which a statement begins.

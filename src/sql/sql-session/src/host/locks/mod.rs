@@ -26,6 +26,7 @@ use tokio::time::{Instant, sleep, timeout};
 pub(super) use self::modes::{Lock, Target};
 pub(super) use self::table::{Holder, LockSet, LockStatus, LockTable};
 pub(super) use self::validated::ValidatedWriter;
+pub(crate) use self::validated::lock_row_for_timer;
 use super::registration::Registered;
 use super::sequences::SharedLog;
 use crate::errors::{cancelled, transaction_lost};

@@ -15,7 +15,9 @@ use hashbrown::HashSet;
 use parking_lot::Mutex;
 use photondb_base::{TableId, progress};
 use photondb_datum::Datum;
-use photondb_exec::{MemoryUse, StatementCaller};
+use photondb_exec::{MemoryUse, StatementCaller, StatementTables};
+use photondb_reql::ReqlError;
+use photondb_server::database::OpenDatabase;
 use photondb_server::handles::HandleTable;
 use photondb_sql_plan::{LockStrength, LockWait, TableLockMode};
 use photondb_sql_schema::table_error;
@@ -135,6 +137,22 @@ impl ValidatedWriter {
             LockWait::Fail => Err(row_not_available()),
         }
     }
+}
+
+/// Takes the lock of an update for the row of a timer. Returns whether it is free now.
+pub(crate) fn lock_row_for_timer(
+    database: &Arc<OpenDatabase>,
+    handle: &StatementTables,
+    table: TableId,
+    key: &Datum,
+) -> std::result::Result<bool, ReqlError> {
+    let Some(fork) = handle.fork() else { return Ok(true) };
+    let host = crate::host::Host::of(database);
+    let writer = ValidatedWriter::new(&host, &host.executor.caller_of(handle)?);
+
+    let want = |wait| writer.want_row(fork, table, key, LockStrength::NoKeyUpdate, wait);
+    let is_free = want(LockWait::Skip).and_then(|is_free| want(LockWait::Wait).map(|_| is_free));
+    is_free.map_err(|error| ReqlError::op_failed(error.message()))
 }
 
 impl ValidatedLocks {
