@@ -10,8 +10,8 @@ use parking_lot::{Condvar, Mutex};
 use photondb_base::{BrokenInvariant, LogPosition, inline_budget, invariant};
 
 use crate::background::Control;
-use crate::batch::{Batch, OperationRef, OperationRefs, SyncWaiters, malformed_record};
-use crate::bulk::{BULK_BYTES_MIN, CHECKPOINT_BULK_BYTES};
+use crate::batch::{Batch, SyncWaiters};
+use crate::bulk::CHECKPOINT_BULK_BYTES;
 use crate::cache_budget::CacheBudget;
 use crate::checkpoint::Checkpointer;
 use crate::compaction::Usage;
@@ -31,8 +31,7 @@ use crate::reserve::{Demand, Reserve, ReservePolicy};
 use crate::state::State;
 use crate::state_cell::StateCell;
 use crate::store::{DATA, Store};
-use crate::view::{TreeSnapshot, View, tree_key};
-use crate::warm_trees::WarmTrees;
+use crate::view::{TreeSnapshot, View};
 
 /// While a longer batch is applied, readers can use the state before it.
 const LONG_APPLY_BYTES: usize = 1024 * 1024;
@@ -205,33 +204,6 @@ impl Shared {
         }
         self.checkpoint_if_due();
         Ok(Some(position))
-    }
-
-    /// Loads the pages that the batch will change, without holding a lock. An unreadable page thus
-    /// fails the batch before it is logged, and applying the batch never waits for the disk. Returns the size of its bulk values.
-    fn warm(&self, record: &Bytes) -> Result<u64, StorageError> {
-        let view = self.view();
-        view.check()?;
-        let mut trees = WarmTrees::default();
-        let mut bulk_bytes = 0;
-        for operation in OperationRefs::new(record) {
-            match operation {
-                OperationRef::Put { tree, key, value } => {
-                    trees.warm(&view, tree, key)?;
-                    if value.len() >= BULK_BYTES_MIN {
-                        bulk_bytes += value.len() as u64;
-                    }
-                }
-                OperationRef::Delete { tree, key } => trees.warm(&view, tree, key)?,
-                OperationRef::DropTree { tree } => {
-                    view.find(&view.catalog, &tree_key(tree))?;
-                }
-                // Finding the number of a push loads its pages.
-                OperationRef::Push { .. } => {}
-                OperationRef::Malformed => return Err(malformed_record()),
-            }
-        }
-        Ok(bulk_bytes)
     }
 
     /// Appends a record to the log and applies it, if there is memory for it and `admit` finds space on the disk.

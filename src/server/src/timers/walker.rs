@@ -279,7 +279,7 @@ impl Walker {
     }
 }
 
-/// Tells a walker about the writes of its table.
+/// Passes the changes of a table to its walker.
 struct Changes(Weak<Walker>);
 
 impl Subscriber for Changes {

@@ -228,7 +228,7 @@ impl Courier {
     }
 }
 
-/// Tells a courier about the writes of its table.
+/// Passes the changes of a table to its courier.
 struct Changes(Weak<Courier>);
 
 impl Subscriber for Changes {
