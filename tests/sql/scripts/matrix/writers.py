@@ -236,6 +236,7 @@ NO_WRITERS = {
     "src/query/plan": "plans the terms",
     "src/cluster": "passes the writes of others on",
     "src/server/src/files/store.rs": "writes only the records and parts of files",
+    "src/server/src/own_rows.rs": "writes only tables that the server keeps for itself",
     "src/sql/sql-schema": "rewrites whole tables, which the tests of definitions cover",
     "src/formats/schema": "sends ReQL",
     "src/photondb/src/main/shell": "sends ReQL",
