@@ -121,6 +121,7 @@ install_programs() {
   provide tmux from_debian tmux tmux
   provide "user namespaces" unshare --map-root-user --mount true
   if [ "${PHOTONDB_LONG:-0}" = 1 ]; then
+    provide faketime from_debian faketime faketime
     provide Golang install_go
     provide Kubernetes from_conda kubernetes kube-apiserver kubernetes-server=1.34 kubernetes-client=1.34 etcd rclone
     provide PgBouncer from_debian /usr/sbin/pgbouncer pgbouncer

@@ -1,4 +1,4 @@
-"""The CPU time of a process, its threads and its descendants."""
+"""The CPU time of a process, its threads and its descendants, and its memory."""
 
 import os
 import time
@@ -26,6 +26,11 @@ def wait_until_idle(process: int, seconds_max: float) -> bool:
         if processor_ns(process) - before < IDLE_SECONDS * 1e9 / 50:
             return True
     return False
+
+
+def resident_bytes(process: int, name: str) -> int:
+    fields = dict(line.split(":", 1) for line in Path(f"/proc/{process}/status").read_text().splitlines())
+    return int(fields[name].split()[0]) * 1024
 
 
 def tree_ns(process: int) -> int:

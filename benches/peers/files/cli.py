@@ -13,7 +13,7 @@ from peers import files, server, tables
 from peers.command import exit_status, new_parser, positive
 from peers.error import BenchmarkError
 from peers.files.client import Client, pieces
-from peers.processor import processor_ns, wait_until_idle
+from peers.processor import processor_ns, resident_bytes, wait_until_idle
 
 # The name and size of a file, and the downloads in a turn.
 DOWNLOADS = [("100 kB", 100_000, 3000), ("100 MB", 100_000_000, 5)]
@@ -115,8 +115,3 @@ def write_percentile_ms(port: int, until: Future[Any]) -> float:
         client.query("r.table('small').insert({})")
         times.append(time.perf_counter() - began)
     return statistics.quantiles(times, n=100)[-1] * 1000
-
-
-def resident_bytes(process: int, name: str) -> int:
-    fields = dict(line.split(":", 1) for line in Path(f"/proc/{process}/status").read_text().splitlines())
-    return int(fields[name].split()[0]) * 1024

@@ -25,6 +25,14 @@ export interface AccountSession {
   expires_at: string;
 }
 
+/** The second factor of the user. */
+export interface SecondFactor {
+  enabled: boolean;
+  recovery_codes_left: number;
+  /** Only in the answer that creates them. Each can stand in for a code once. */
+  recovery_codes?: string[];
+}
+
 /**
  * The `auth` of a client: its logins, and the user's own account. A `redirectUri` is the page that a mail links to. It must
  * be among the server's `redirect_urls`; without one, the mail has only the code. A wrong password has the status 403.
@@ -66,6 +74,18 @@ export interface AccountAuth extends Auth {
   /** Ending the current session logs the user out. */
   endSession(id: string): Promise<void>;
   endOtherSessions(): Promise<void>;
+  secondFactor(): Promise<SecondFactor>;
+  /**
+   * Creates a secret for an authenticator app. Show `uri` as a QR code. The factor counts after its first `verifySecondFactor`.
+   * The password is needed as for `deleteAccount`, and `issuer` is the name that the app shows.
+   */
+  setUpSecondFactor(password?: string, issuer?: string): Promise<{ secret: string; uri: string }>;
+  /** Raises the session with a code of the app, or a recovery code. A wrong one has the status 403, and too many have 429. */
+  verifySecondFactor(code: string): Promise<SecondFactor>;
+  /** Replaces all recovery codes. It needs no code within ten minutes of the last one. */
+  renewRecoveryCodes(code?: string): Promise<SecondFactor>;
+  /** It needs a code as `renewRecoveryCodes` does. */
+  removeSecondFactor(code?: string): Promise<void>;
   /**
    * Erases the account and the rows that it owns, and this device's tokens, cached results, replica and pending writes.
    * Guests need no password. Users of a provider need none either, but must have logged in within the last ten minutes.
@@ -138,6 +158,8 @@ export function withAccount(auth: Auth, connection: Connection, session: Session
     const url = `${await reachable(connection)}me/${path}`;
     return asUser(session, (headers) => around(() => sendOnce<T>(connection, method, url, { body, headers })), uid);
   };
+  const read = <T>(path: string): Promise<T> =>
+    asUser(session, (headers) => servers.request<T>("GET", `auth/me/${path}`, { headers }, timeoutMs), session.user?.uid);
   // The change has been made, so a failure is not reported. The next refresh of the tokens catches up.
   const catchUp = (): Promise<void> => session.reload().catch(() => {});
   const setAddress = (path: string) => async (email: string, password: string, redirectUri?: string) => {
@@ -181,10 +203,7 @@ export function withAccount(auth: Auth, connection: Connection, session: Session
       await session.reload();
       return session.user;
     },
-    async sessions() {
-      const send = (headers: Headers) => servers.request<{ items: AccountSession[] }>("GET", "auth/me/sessions", { headers }, timeoutMs);
-      return (await asUser(session, send, session.user?.uid)).items;
-    },
+    sessions: async () => (await read<{ items: AccountSession[] }>("sessions")).items,
     async endSession(id) {
       // These would be the path of all other sessions, or another one.
       if (/^\.*$/.test(id)) throw misuse("`endSession` needs the id of a session.");
@@ -193,6 +212,18 @@ export function withAccount(auth: Auth, connection: Connection, session: Session
     },
     async endOtherSessions() {
       await change("DELETE", "sessions");
+    },
+    secondFactor: () => read("second-factor"),
+    setUpSecondFactor: (password, issuer) => change("POST", "second-factor", { password, issuer }),
+    async verifySecondFactor(code) {
+      const factor = await change<SecondFactor>("POST", "second-factor/verify", { code });
+      await catchUp();
+      return factor;
+    },
+    renewRecoveryCodes: (code) => change("POST", "second-factor/recovery-codes", { code }),
+    async removeSecondFactor(code) {
+      await change("POST", "second-factor/remove", { code });
+      await catchUp();
     },
     async deleteAccount(password) {
       const uid = session.user?.uid;

@@ -1,4 +1,4 @@
-export type { AccountAuth, AccountSession, MailLink } from "./account.js";
+export type { AccountAuth, AccountSession, MailLink, SecondFactor } from "./account.js";
 export type { Auth } from "./auth.js";
 export { type ClientOptions, createClient } from "./client.js";
 export { Connection } from "./connection.js";

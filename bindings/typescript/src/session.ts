@@ -10,6 +10,8 @@ export interface User {
   email: string | null;
   /** Present if the user has confirmed the address. */
   email_verified?: true;
+  /** Present if the account has a second factor. False until `verifySecondFactor` has raised this session. */
+  second_factor?: boolean;
   claims: Record<string, unknown>;
 }
 

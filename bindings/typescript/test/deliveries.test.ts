@@ -11,7 +11,7 @@ import { Webhook } from "standardwebhooks";
 import { expect, onTestFinished, test } from "vitest";
 import { bearer, define, routesOf } from "./routes.js";
 import { BINARY, Cluster, execute, type Server } from "./servers.js";
-import { newServer, seeded } from "./support.js";
+import { clientOf, newServer, seeded } from "./support.js";
 
 const DESTINATIONS = "r.db('rethinkdb').table('destinations')";
 const OUTBOX = `CREATE TABLE outbox (id bigserial PRIMARY KEY, team text, body jsonb, attempts int, last_error text, retry_at timestamptz);
@@ -78,6 +78,25 @@ test("the examples of the guide work", async () => {
   expect([await Promise.all(refusals), await rows(server, "r.table('events')")]).toEqual([[400, 400, 401, 403, 403], []]);
   expect([await post(signed), await post(signed)]).toEqual([200, 200]);
   expect(await rows(server, "r.table('events')")).toEqual([{ id: "7", content: { title: "café" } }]);
+});
+
+test("a page follows the attempts of its team's requests", async () => {
+  const server = await (await newServer()).start();
+  let status = 503;
+  await receiverFor(server, (_, response) => response.writeHead(status).end());
+  await define(server, "CREATE TABLE requests (id bigserial PRIMARY KEY, team text, body jsonb, attempts int, last_error text, retry_at timestamptz)");
+  await server.run("r.table('requests').config().update({deliver: {to: 'service'}, rules: {read: [{field: 'team', auth: 'team'}]}})");
+  await server.request("POST", "auth/accounts", { email: "ann@example.com", password: "a long password", claims: { team: "a" } });
+  const r = clientOf(server);
+  await r.auth.logIn("ann@example.com", "a long password");
+
+  const [, example] = /```ts\n([^]*?)```/.exec(readFileSync(new URL("../../../docs/guide/deliveries.md", import.meta.url), "utf8"))!;
+  const waiting = new Function("r", `${example} return waiting`)(r);
+  onTestFinished(waiting.subscribe(() => {}));
+  await define(server, "INSERT INTO requests (team, body) VALUES ('a', '1'), ('b', '2')");
+  await eventually(() => waiting.state.data).toEqual([{ id: 1, attempts: 2, last_error: expect.stringContaining("503"), retry_at: expect.any(Date) }]);
+  status = 200;
+  await eventually(() => waiting.state.data).toEqual([]);
 });
 
 test("a function gets no credential of its caller, and hmac agrees with Node's", async () => {

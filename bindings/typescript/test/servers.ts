@@ -43,12 +43,14 @@ export async function end(child: ChildProcess, signal: NodeJS.Signals): Promise<
 export class Server {
   url = "";
   readonly directory = mkdtempSync(join(tmpdir(), "photondb-sdk-"));
+  /** Further variables of its environment. */
+  variables: Record<string, string> = {};
   #child: ChildProcess | undefined;
   #flags: string[] = [];
 
   async start(...flags: string[]): Promise<this> {
     const driverPort = flags.includes("--driver-port") ? [] : ["--driver-port", "0"];
-    const child = spawn(BINARY, ["serve", "--directory", this.directory, ...driverPort, "--http-port", "0", "--cache-size", "64", ...flags]);
+    const child = spawn(BINARY, ["serve", "--directory", this.directory, ...driverPort, "--http-port", "0", "--cache-size", "64", ...flags], { env: { ...process.env, ...this.variables } });
     [this.#child, this.#flags] = [child, flags];
     const abandon = () => child.kill("SIGKILL");
     process.once("exit", abandon);

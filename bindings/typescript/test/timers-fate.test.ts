@@ -1,6 +1,6 @@
-/** Timers take effect exactly once through kills and failovers, and wait after each kind of restore. */
+/** Timers take effect exactly once through kills, failovers and jumps of the clock, and wait after each kind of restore. */
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -51,6 +51,29 @@ test("kills", async () => {
   await expectExactlyOnce(server, () => server.restart());
   await server.kill();
   await photondb("check", server.directory);
+}, 600_000);
+
+test("jumps of the clock", async () => {
+  const [{ server, start }, offset] = [await newServer(), join(newFolder(), "offset")];
+  const setClock = (seconds: number) => {
+    writeFileSync(`${offset}.new`, `+${seconds}`);
+    renameSync(`${offset}.new`, offset);
+  };
+  setClock(0);
+  const { stdout } = await execute("faketime", ["-m", "-f", "+0", "printenv", "LD_PRELOAD"]);
+  server.variables = { LD_PRELOAD: stdout.trim(), FAKETIME_TIMESTAMP_FILE: offset, FAKETIME_CACHE_DURATION: "1", DONT_FAKE_MONOTONIC: "1" };
+  await prepare(await start());
+  await server.run(`r.table('alarms').insert(r.range(${TIMERS}).map(id => ({id: id, at: r.now().add(id.mod(5).mul(3600))})))`);
+
+  // Each hour has a fifth of the timers. No step is waited out, and going back repeats and advances nothing.
+  for (const [hours, fifths] of [[0, 1], [2, 3], [0, 3], [3, 4], [1, 4], [24, 5]] as const) {
+    setClock(hours * 3600);
+    await pause(3000);
+    await expect.poll(async () => (await callsOf(server, "ring")).length, { interval: 200, timeout: 120_000 }).toBe((TIMERS * fifths) / 5);
+  }
+  expect(new Set(await callsOf(server, "ring")).size).toBe(TIMERS);
+  const ticks = await callsOf(server, "tick");
+  expect([new Set(ticks).size, ticks.length < 1000]).toEqual([ticks.length, true]);
 }, 600_000);
 
 test("failovers, with a partitioned table", async () => {

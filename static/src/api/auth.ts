@@ -25,6 +25,7 @@ export interface Account {
   email: string | null;
   email_verified?: boolean;
   claims: Document;
+  has_second_factor?: boolean;
   /** The language of its mails. */
   language?: string;
   /** The user of the database whose permissions it has. */
@@ -109,6 +110,20 @@ export interface Invitation {
   expires_at: string;
 }
 
+/** The second factor of the current user. */
+export interface SecondFactor {
+  enabled: boolean;
+  recovery_codes_left: number;
+  /** Only in the answer that creates them. */
+  recovery_codes?: string[];
+}
+
+/** What an authenticator app needs. */
+export interface Enrolment {
+  secret: string;
+  uri: string;
+}
+
 /** A page of a list, with the cursor of the next one. */
 export interface Listing<T> {
   items: T[];
@@ -148,7 +163,15 @@ export const deleteAccount = (uid: string): Promise<unknown> => request("DELETE"
 export const eraseAccount = (uid: string): Promise<unknown> => request("DELETE", `${pathOf("accounts", uid)}?purge=true`);
 export const restoreAccount = (uid: string): Promise<unknown> => request("POST", `${pathOf("accounts", uid)}/restore`);
 export const endSessions = (uid: string): Promise<unknown> => request("DELETE", `${pathOf("accounts", uid)}/sessions`);
+export const removeSecondFactorOf = (uid: string): Promise<unknown> => request("DELETE", `${pathOf("accounts", uid)}/second-factor`);
 export const issueResetCode = (uid: string): Promise<{ code: string; expires_at: string }> => request("POST", `${pathOf("accounts", uid)}/reset-code`);
+
+const OWN_FACTOR = "auth/me/second-factor";
+export const fetchSecondFactor = (): Promise<SecondFactor> => request("GET", OWN_FACTOR);
+export const setUpSecondFactor = (password: string, issuer: string): Promise<Enrolment> => request("POST", OWN_FACTOR, { password, issuer });
+export const verifySecondFactor = (code: string): Promise<SecondFactor> => request("POST", `${OWN_FACTOR}/verify`, { code });
+export const renewRecoveryCodes = (code: string | null): Promise<SecondFactor> => request("POST", `${OWN_FACTOR}/recovery-codes`, { code });
+export const removeSecondFactor = (code: string | null): Promise<unknown> => request("POST", `${OWN_FACTOR}/remove`, { code });
 
 export const fetchProviders = (): Promise<Provider[]> => fetchAll("providers");
 export const storeProvider = (name: string, settings: Document): Promise<unknown> => request("PUT", pathOf("providers", name), settings);

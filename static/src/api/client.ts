@@ -16,6 +16,11 @@ export function isDenied(error: unknown): boolean {
   return error instanceof PhotonError && error.kind === "ReqlPermissionsError";
 }
 
+/** Whether an error asks for a code of the user's second factor. */
+export function needsCode(error: unknown): boolean {
+  return error instanceof PhotonError && error.kind === "SecondFactorRequired";
+}
+
 let csrfToken: string | null = null;
 let onUnauthorized: () => void = () => {};
 
@@ -181,5 +186,5 @@ export function fetchMetrics(): Promise<string | null> {
 
 export const fetchTerms = (): Promise<Term[]> => request<Term[]>("GET", "terms");
 export const fetchSession = (): Promise<SessionAnswer> => request<SessionAnswer>("GET", "session");
-export const postLogin = (user: string, password: string): Promise<SessionAnswer> => ask<SessionAnswer>("login", { user, password });
+export const postLogin = (user: string, password: string, code: string | null): Promise<SessionAnswer> => ask<SessionAnswer>("login", { user, password, code });
 export const postLogout = (): Promise<unknown> => request("POST", "logout", {});

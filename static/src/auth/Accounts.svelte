@@ -3,7 +3,7 @@
   import Pencil from "@lucide/svelte/icons/pencil";
   import Trash from "@lucide/svelte/icons/trash-2";
   import Undo from "@lucide/svelte/icons/undo-2";
-  import { APP_USER, deleteAccount, endSessions, eraseAccount, fetchAccounts, issueResetCode, restoreAccount, type Account } from "../api/auth";
+  import { APP_USER, deleteAccount, endSessions, eraseAccount, fetchAccounts, issueResetCode, removeSecondFactorOf, restoreAccount, type Account } from "../api/auth";
   import Confirm from "../components/Confirm.svelte";
   import Menu from "../components/Menu.svelte";
   import { formatDate } from "../lib/format";
@@ -36,6 +36,7 @@
   let editing = $state.raw<Account | null | undefined>();
   let deleting = $state.raw<Account | null>(null);
   let erasing = $state.raw<Account | null>(null);
+  let lowering = $state.raw<Account | null>(null);
   let reset = $state.raw<{ name: string; code: string; expires_at: string } | null>(null);
 
   const nameOf = (account: Account): string => account.email ?? account.uid;
@@ -82,6 +83,7 @@
     <strong>{nameOf(account)}</strong>
     <span class="tag">{account.provider}</span>
     {#if account.email_verified}<span class="tag good">verified</span>{/if}
+    {#if account.has_second_factor}<span class="tag good">second factor</span>{/if}
     {#if account.deleted_at}<span class="tag bad">deleted</span>{/if}
   {/snippet}
   {#snippet details(account)}
@@ -109,6 +111,7 @@
         <button type="button" role="menuitem" onclick={() => router.go(["explorer"], { as: JSON.stringify(authOf(account)) })}>Run queries as this account</button>
         {#if account.provider === "password"}<button type="button" role="menuitem" onclick={() => issue(account).catch(fail)}>Issue a reset code</button>{/if}
         <button type="button" role="menuitem" onclick={() => act(endSessions(account.uid), `Ended the sessions of ${name}.`).catch(fail)}>End all sessions</button>
+        {#if account.has_second_factor}<button type="button" role="menuitem" onclick={() => (lowering = account)}>Remove the second factor</button>{/if}
         <button type="button" role="menuitem" onclick={() => (deleting = account)}>Delete</button>
         <button type="button" role="menuitem" onclick={() => (erasing = account)}>Erase at once</button>
       </Menu>
@@ -134,6 +137,12 @@
   {@const account = erasing}
   <Confirm title="Erase {nameOf(account)}?" action="Erase account" typed={nameOf(account)} onconfirm={() => act(eraseAccount(account.uid), `Erased ${nameOf(account)}.`)} onclose={() => (erasing = null)}>
     <p>The account and the rows that it owns are erased now. This cannot be undone.</p>
+  </Confirm>
+{/if}
+{#if lowering}
+  {@const account = lowering}
+  <Confirm title="Remove the second factor of {nameOf(account)}?" action="Remove factor" onconfirm={() => act(removeSecondFactorOf(account.uid), "Removed the second factor.")} onclose={() => (lowering = null)}>
+    <p>Anyone who has its password can then set up a new one. Make sure that it is the owner who asks for this.</p>
   </Confirm>
 {/if}
 {#if reset}

@@ -37,5 +37,6 @@
     background: var(--surface-sunken);
     overflow-wrap: anywhere;
     user-select: all;
+    white-space: pre-line;
   }
 </style>

@@ -25,6 +25,7 @@ export const MAIL_KINDS: Record<string, string> = {
   address_taken: "Request for a taken address",
   password_changed: "The password has changed",
   address_changed: "The address has changed",
+  second_factor_changed: "The second factor has changed",
 };
 
 /** The English name of a language, followed by its tag. */

@@ -66,8 +66,8 @@ class Session {
     }
   }
 
-  async login(user: string, password: string): Promise<void> {
-    this.#take(await postLogin(user, password));
+  async login(user: string, password: string, code: string | null): Promise<void> {
+    this.#take(await postLogin(user, password, code));
   }
 
   async logout(): Promise<void> {

@@ -14,6 +14,7 @@
   import { toasts } from "../lib/toasts.svelte";
   import { guardUnsaved } from "../lib/unsaved.svelte";
   import { momentOf } from "../lib/values";
+  import SecondFactor from "../users/SecondFactor.svelte";
   import type { ServerStatus } from "./dashboard";
 
   interface ServerConfig {
@@ -141,6 +142,8 @@
         </p>
       </div>
     </section>
+
+    {#if session.closable}<SecondFactor />{/if}
 
     {#if !answer.denied && answer.value}
       <section class="card">

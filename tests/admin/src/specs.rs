@@ -12,9 +12,10 @@ use photondb_test_support::{
 use crate::browser::Browser;
 use crate::build_folder::copy;
 
-const PACKAGES: [&str; 2] = ["@playwright/test@1.65.1", "@axe-core/playwright@4.14.0"];
+const PACKAGES: [&str; 4] =
+    ["@playwright/test@1.65.1", "@axe-core/playwright@4.14.0", "otpauth@9.6.0", "jsqr@1.4.0"];
 /// The folder of the packages. Its name must change with their versions.
-const FOLDER: &str = "playwright-1.65.1-axe-4.14.0";
+const FOLDER: &str = "playwright-1.65.1-axe-4.14.0-otpauth-9.6.0-jsqr-1.4.0";
 /// The variable with the folder for screenshots, read by the tests.
 const PICTURES_VARIABLE: &str = "PHOTONDB_SCREENSHOTS";
 

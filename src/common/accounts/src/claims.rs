@@ -6,7 +6,11 @@ use crate::Object;
 use crate::error::{Result, invalid};
 
 /// The fields of `auth` that no claim replaces.
-const RESERVED: [&str; 2] = ["uid", "provider"];
+const RESERVED: [&str; 4] = ["uid", "provider", SECOND_FACTOR, SECOND_FACTOR_AT];
+/// Whether the session is raised. It is missing if the account has no second factor.
+pub const SECOND_FACTOR: &str = "second_factor";
+/// When the session was raised.
+pub const SECOND_FACTOR_AT: &str = "second_factor_at";
 /// Marks objects that the database would not take as they are.
 const PSEUDO_TYPE: &str = "$reql_type$";
 /// Maximum size of an account's claims as JSON, in bytes.

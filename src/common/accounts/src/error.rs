@@ -20,6 +20,9 @@ pub enum AccountError {
     /// The caller may not do this, or the settings rule it out.
     #[error("{0}")]
     Forbidden(String),
+    /// The caller has a second factor, and has not shown it.
+    #[error("This needs a code of your second factor.")]
+    CodeRequired,
     /// There is no such account or provider.
     #[error("{0}")]
     NotFound(String),

@@ -21,6 +21,9 @@ pub trait Host: Send + Sync {
     /// Whether this is the server that delivers the mails of its cluster.
     fn is_leader(&self) -> bool;
 
+    /// Whether no server of an earlier release can belong to the cluster.
+    fn is_upgraded(&self) -> bool;
+
     /// Whether the tables have been created.
     fn has_tables(&self) -> HostFuture<'_, bool>;
 
@@ -102,6 +105,8 @@ pub enum Table {
     Sessions,
     /// Codes that can be used once, applicants for addresses, invitations and queued mails. All are deleted at `expires_at`.
     Codes,
+    /// The second factors, by the uids of accounts and the names of database users.
+    Factors,
     /// The identity providers by their names.
     Providers,
     /// The settings, the templates of mails and the signing keys.
@@ -115,6 +120,7 @@ impl Table {
             Self::Accounts => "accounts",
             Self::Sessions => "sessions",
             Self::Codes => "codes",
+            Self::Factors => "factors",
             Self::Providers => "providers",
             Self::Settings => "settings",
         }
@@ -125,7 +131,7 @@ impl Table {
         match self {
             Self::Accounts => Some("login"),
             Self::Providers => Some("uid_prefix"),
-            Self::Sessions | Self::Codes | Self::Settings => None,
+            Self::Sessions | Self::Codes | Self::Factors | Self::Settings => None,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The accounts of an application's users: passwords, sessions, mails, JSON Web Tokens and identity providers.
+//! The accounts of an application's users: passwords, second factors, sessions, mails, JSON Web Tokens and identity providers.
 //!
 //! Everything is a method of [`Accounts`]. Its [`Host`] stores the rows and sends the requests.
 //!
@@ -6,6 +6,7 @@
 //!
 //! * A token proves only who its bearer is. The claims and the database user come from the account as it is now.
 //! * The key decides the algorithm of a signature, and the configuration decides the keys. A token decides neither.
+//! * Only a code of the second factor raises a session, and only for as long as that factor exists.
 //! * Passwords, refresh tokens and codes are stored as hashes, and appear in no error and no log.
 //! * No answer reveals whether an address has an account, unless a server without mail lets anybody sign up.
 //! * The code for an address counts only with the password or a session of whoever has asked for it.
@@ -21,6 +22,7 @@ mod claims;
 mod codes;
 mod common_passwords;
 mod error;
+mod factor;
 mod firebase_export;
 mod foreign_hash;
 mod grants;
@@ -42,6 +44,7 @@ mod provider_claims;
 mod providers;
 mod rate_limit;
 mod rows;
+mod second_factor;
 mod secret;
 mod sessions;
 mod settings;
@@ -56,7 +59,9 @@ use std::sync::Arc;
 pub use addresses::MailRequest;
 pub use applicants::Proof;
 pub use browser::{BrowserLogin, Callback};
+pub use claims::{SECOND_FACTOR, SECOND_FACTOR_AT};
 pub use error::AccountError;
+pub use factor::Enrolment;
 pub use firebase_export::FirebaseHashConfig;
 pub use foreign_hash::ForeignHash;
 pub use grants::{Client, Grant, Signup};
@@ -72,6 +77,7 @@ pub use mail::{
 pub use management::{AccountChange, AccountView, Manager, Page, PageRequest, ResetCode};
 pub use own_account::{NewAddress, PasswordChange, SessionList, SessionView};
 pub use port_tokens::PORT_ISSUER;
+pub use second_factor::{FactorView, Holder, NewFactor, Raise};
 pub use sessions::{SESSION_MS, Tokens, User};
 pub use settings::Settings;
 pub use verification::{OWN_ISSUER, Verified};

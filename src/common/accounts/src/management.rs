@@ -7,8 +7,10 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::codes::{Code, RESET_CODE_MS};
 use crate::error::{AccountError, Result, invalid, unavailable};
+use crate::factor::Factor;
 use crate::host::{Erasure, Standing};
 use crate::language::Language;
+use crate::mail::Letter;
 use crate::provider::Provider;
 use crate::rows::{Account, PASSWORD, Time};
 use crate::sessions::User;
@@ -73,6 +75,8 @@ pub struct AccountView {
     user: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     language: Option<Language>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    has_second_factor: bool,
     created_at: String,
     deleted_at: Option<String>,
 }
@@ -98,11 +102,12 @@ impl From<Account> for AccountView {
             deleted_at,
             ..
         } = account;
-        let owner = User { uid: id, provider, email, email_verified, claims };
+        let owner = User { uid: id, provider, email, email_verified, second_factor: None, claims };
         Self {
             owner,
             user,
             language,
+            has_second_factor: false,
             created_at: created_at.to_iso8601(),
             deleted_at: deleted_at.map(Time::to_iso8601),
         }
@@ -145,12 +150,22 @@ impl Accounts {
             self.store.list(&request.after, &request.search.to_ascii_lowercase(), limit + 1).await?;
         let next = (rows.len() > limit).then(|| rows[limit - 1].id.clone());
         rows.truncate(limit);
-        Ok(Page { items: rows.into_iter().map(AccountView::from).collect(), next })
+
+        let mut items = Vec::with_capacity(rows.len());
+        for account in rows {
+            items.push(self.view(account).await?);
+        }
+        Ok(Page { items, next })
     }
 
     /// Returns an account.
     pub async fn get(&self, uid: &str) -> Result<AccountView> {
-        self.store.read::<Account>(uid).await?.map(AccountView::from).ok_or_else(|| no_account(uid))
+        self.view(self.store.read(uid).await?.ok_or_else(|| no_account(uid))?).await
+    }
+
+    async fn view(&self, account: Account) -> Result<AccountView> {
+        let has_second_factor = self.known_assurance(&account.id, None).await?.is_raised().is_some();
+        Ok(AccountView { has_second_factor, ..account.into() })
     }
 
     /// Changes an account. A new address, password or database user ends its sessions. A guest that gets an address and a
@@ -189,7 +204,7 @@ impl Accounts {
             }
             Ok(())
         };
-        self.manage(manager, uid, change).await.map(AccountView::from)
+        self.view(self.manage(manager, uid, change).await?).await
     }
 
     /// Marks an account as deleted, which ends its sessions and blocks its logins.
@@ -224,7 +239,7 @@ impl Accounts {
             account.deleted_at = None;
             Ok(())
         };
-        self.manage(manager, uid, restore).await.map(AccountView::from)
+        self.view(self.manage(manager, uid, restore).await?).await
     }
 
     /// Ends all sessions of an account, and invalidates its codes.
@@ -234,6 +249,15 @@ impl Accounts {
             Ok(())
         };
         self.manage(manager, uid, end).await.map(drop)
+    }
+
+    /// Removes the second factor of an account whose owner has lost it.
+    pub async fn remove_second_factor(&self, manager: Manager, uid: &str) -> Result<()> {
+        let account = self.manage(manager, uid, |_| Ok(())).await?;
+        if self.store.take::<Factor>(uid).await?.is_some_and(|factor| factor.is_confirmed()) {
+            self.notify(&account, Letter::SecondFactorChanged).await;
+        }
+        Ok(())
     }
 
     /// Issues a code for the grant `reset_code`.

@@ -1,6 +1,7 @@
 //! What users do with their own accounts. Each method takes the id of the caller's session.
 //!
-//! A token alone may have been stolen, so whatever could lock the owner out asks for the password again.
+//! A token alone may have been stolen, so whatever could lock the owner out asks for the password again. An account with
+//! a second factor needs a raised session for all of this.
 
 use std::net::IpAddr;
 
@@ -14,14 +15,15 @@ use crate::language::Language;
 use crate::mail::{Letter, Order};
 use crate::password::{Checked, PasswordHash};
 use crate::rows::{Account, GUEST, PASSWORD, Time, check_email, normalized};
+use crate::second_factor::Assurance;
 use crate::sessions::{ENDED, SESSION_MS, Session, Tokens, User};
 use crate::settings::require;
 use crate::{Accounts, Settings};
 
 /// Maximum number of sessions in a list.
 const SESSIONS_LISTED_MAX: usize = 1000;
-/// For how long after logging in at a provider a user may delete the account.
-const RECENT_LOGIN_MS: u64 = 10 * 60 * 1000;
+/// For how long a login at a provider, or the code of a second factor, shows that the owner is present.
+pub(crate) const RECENT_LOGIN_MS: u64 = 10 * 60 * 1000;
 
 /// A request for a new password.
 #[derive(Deserialize)]
@@ -74,7 +76,7 @@ impl Accounts {
     ) -> Result<Tokens> {
         let settings = self.settings().await?;
         settings.require_self_service()?;
-        let (_, account) = self.owner_of(session).await?;
+        let (session, account) = self.owner_of(session).await?;
         settings.check_chosen_password(&change.password, address_of(&account)?)?;
         self.check_own_password(&account, change.current_password, client.address).await?;
         let password = self.passwords.hash(change.password).await?;
@@ -86,7 +88,7 @@ impl Accounts {
         let account = self.change_own(&account, replace).await?;
         self.host.delete_sessions(&account.id, account.epoch).await?;
         self.notify(&account, Letter::PasswordChanged).await;
-        self.begin_session(&account, client).await
+        self.begin_raised_session(&account, client, session.raise).await
     }
 
     /// Sends a link to a new address. A server without mail changes the address at once, and returns the user.
@@ -102,7 +104,7 @@ impl Accounts {
         settings.require_self_service()?;
         settings.check_page(page.as_ref())?;
         check_email(&email)?;
-        let (_, account) = self.owner_of(session).await?;
+        let (session, account) = self.owner_of(session).await?;
         self.check_own_password(&account, password, client.address).await?;
 
         // Without mail, the answer tells whether the address is taken. That is news unless signing up tells it, too.
@@ -117,7 +119,7 @@ impl Accounts {
 
         self.count_signup(client.address)?;
         let account = self.change_own(&account, |account| self.move_to_address(account, &email)).await?;
-        self.admitted_user(&account).await.map(Some)
+        session.describe(self.admitted_user(&account).await?, self.assurance(&session).await?).map(Some)
     }
 
     /// Sends the link for the present address again.
@@ -245,15 +247,7 @@ impl Accounts {
     pub async fn delete_own(&self, session: &str, password: Option<String>, client: IpAddr) -> Result<bool> {
         self.settings().await?.require_self_service()?;
         let (session, account) = self.owner_of(session).await?;
-        if account.provider == PASSWORD {
-            let password = password.ok_or_else(|| invalid("Deleting this account needs its `password`."))?;
-            self.check_own_password(&account, password, client).await?;
-        } else if account.is_external() && session.created_at.0 + RECENT_LOGIN_MS < self.host.now_ms() {
-            return Err(AccountError::Forbidden(format!(
-                "Log in again, and delete the account within {} minutes.",
-                RECENT_LOGIN_MS / 60_000
-            )));
-        }
+        self.require_owner_in_person(&session, &account, password, client).await?;
         let purge = |account: &mut Account| {
             account.purge();
             Ok(())
@@ -266,7 +260,37 @@ impl Accounts {
         Ok(erase.await.is_ok())
     }
 
+    /// Asks for the password again, or for a recent login at the provider.
+    pub(crate) async fn require_owner_in_person(
+        &self,
+        session: &Session,
+        account: &Account,
+        password: Option<String>,
+        client: IpAddr,
+    ) -> Result<()> {
+        if account.provider == PASSWORD {
+            let password = password.ok_or_else(|| invalid("For this, the account needs its `password`."))?;
+            return self.check_own_password(account, password, client).await;
+        }
+        if account.is_external() && session.created_at.0 + RECENT_LOGIN_MS < self.host.now_ms() {
+            return Err(AccountError::Forbidden(format!(
+                "Log in again, and repeat this within {} minutes.",
+                RECENT_LOGIN_MS / 60_000
+            )));
+        }
+        Ok(())
+    }
+
+    /// The session and its account, if it has shown all factors.
     pub(crate) async fn owner_of(&self, session: &str) -> Result<(Session, Account)> {
+        let (session, account) = self.account_of_session(session).await?;
+        if self.assurance(&session).await? == Assurance::Unraised {
+            return Err(AccountError::CodeRequired);
+        }
+        Ok((session, account))
+    }
+
+    pub(crate) async fn account_of_session(&self, session: &str) -> Result<(Session, Account)> {
         let session = self.store.read::<Session>(session).await?.ok_or(ENDED)?;
         if session.password_version.is_some() {
             return Err(AccountError::Forbidden("A database user has no account.".to_owned()));

@@ -15,6 +15,7 @@ use crate::grants::Client;
 use crate::host::Table;
 use crate::provider::Provider;
 use crate::rows::{Account, Time, is_zero};
+use crate::second_factor::{Assurance, Raise};
 use crate::secret::{hash, is_same, mac, random_text};
 use crate::signing_keys::SigningKeys;
 use crate::store::Row;
@@ -56,6 +57,9 @@ pub struct User {
     /// Whether the user of an account with a password has confirmed it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub email_verified: bool,
+    /// Whether a code has raised the session. `None` without a second factor.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub second_factor: Option<bool>,
     /// The other fields of `auth`.
     pub claims: Object,
 }
@@ -76,6 +80,9 @@ pub(crate) struct Session {
     /// The number of the newest secret, or 0 if it has none.
     #[serde(default, skip_serializing_if = "is_zero")]
     generation: u64,
+    /// The last code of a second factor.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub raise: Option<Raise>,
     /// By which its owner recognizes the device.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user_agent: Option<String>,
@@ -100,6 +107,18 @@ impl Row for Session {
 }
 
 impl Session {
+    pub(crate) fn raised_by(self, raise: Raise) -> Self {
+        Self { raise: Some(raise), ..self }
+    }
+
+    /// Adds the second factor to the user. No rule could hold back a database user, so its session ends without the code.
+    pub(crate) fn describe(&self, user: User, assurance: Assurance) -> Result<User> {
+        if self.password_version.is_some() && assurance == Assurance::Unraised {
+            return Err(ENDED);
+        }
+        Ok(User { second_factor: assurance.is_raised(), ..user })
+    }
+
     /// Uses a secret, and returns its successor. `None` if the session has to end.
     fn rotate(mut self, secret: &str, key: &str, now_ms: u64) -> Option<(Self, String)> {
         if self.expires_at.0 <= now_ms {
@@ -156,44 +175,56 @@ fn split(refresh_token: &str) -> Result<(&str, &str)> {
 impl Accounts {
     /// Begins a session for an account whose credential has been checked against this version of its row.
     pub(crate) async fn begin_session(&self, account: &Account, client: Client) -> Result<Tokens> {
-        let user = self.admitted_user(account).await?;
-        self.store_session(&account.id, user, account.epoch, None, client.user_agent).await
+        self.begin_raised_session(account, client, None).await
     }
 
-    /// Begins a session for a database user who has proved the password with this [version](crate::Host::password_version).
-    pub async fn begin_user_session(&self, name: &str, password_version: String) -> Result<Tokens> {
-        self.store_session(
-            name,
-            self.database_user(name, &password_version)?,
-            0,
-            Some(password_version),
-            None,
-        )
-        .await
+    /// The same in place of another session, whose code still counts.
+    pub(crate) async fn begin_raised_session(
+        &self,
+        account: &Account,
+        client: Client,
+        raise: Option<Raise>,
+    ) -> Result<Tokens> {
+        let user = self.admitted_user(account).await?;
+        let describe =
+            |session| Session { epoch: account.epoch, raise, user_agent: client.user_agent, ..session };
+        self.store_session(&account.id, user, describe).await
+    }
+
+    /// Begins a session for a database user who has proved the password with this [version](crate::Host::password_version),
+    /// and whom [`Accounts::admit_user`] has admitted.
+    pub async fn begin_user_session(
+        &self,
+        name: &str,
+        password_version: String,
+        raise: Option<Raise>,
+    ) -> Result<Tokens> {
+        let user = self.database_user(name, &password_version)?;
+        let describe = |session| Session { password_version: Some(password_version), raise, ..session };
+        self.store_session(name, user, describe).await
     }
 
     async fn store_session(
         &self,
         account: &str,
         user: User,
-        epoch: u64,
-        password_version: Option<String>,
-        user_agent: Option<String>,
+        describe: impl FnOnce(Session) -> Session,
     ) -> Result<Tokens> {
         let (family, secret, now_ms) = (random_text(), random_text(), self.host.now_ms());
-        let session = Session {
+        let session = describe(Session {
             id: hash(&family),
             account: account.to_owned(),
-            epoch,
-            password_version,
+            epoch: 0,
+            password_version: None,
             current: hash(&secret),
             previous: None,
             generation: 0,
-            user_agent,
+            raise: None,
+            user_agent: None,
             created_at: Time(now_ms),
             expires_at: Time(now_ms + SESSION_MS),
-        };
-        let tokens = self.tokens(&self.signing_keys().await?, account, user, &family, &secret).await?;
+        });
+        let tokens = self.tokens(&self.signing_keys().await?, &session, user, &family, &secret).await?;
         self.store.insert(&session).await?;
         Ok(tokens)
     }
@@ -220,7 +251,7 @@ impl Accounts {
                     .await?
             }
         };
-        self.tokens(&keys, &session.account, user, family, &successor).await
+        self.tokens(&keys, &session, user, family, &successor).await
     }
 
     /// Ends the session of a refresh token, unless it has ended already.
@@ -241,6 +272,7 @@ impl Accounts {
             provider: "database".to_owned(),
             email: None,
             email_verified: false,
+            second_factor: None,
             claims: Object::new(),
         })
     }
@@ -256,13 +288,14 @@ impl Accounts {
     async fn tokens(
         &self,
         keys: &SigningKeys,
-        account: &str,
+        session: &Session,
         user: User,
         family: &str,
         secret: &str,
     ) -> Result<Tokens> {
+        let user = session.describe(user, self.assurance(session).await?)?;
         let lifetime_sec = self.settings().await?.token_lifetime_sec;
-        let access_token = self.access_token(keys, account, &hash(family), lifetime_sec)?;
+        let access_token = self.access_token(keys, &session.account, &session.id, lifetime_sec)?;
         let refresh_token = format!("{PREFIX}{family}.{secret}");
         Ok(Tokens { access_token, token_type: "Bearer", expires_in: lifetime_sec, refresh_token, user })
     }

@@ -1,14 +1,14 @@
 //! Verifies the tokens that clients present: our own, and those of providers.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::claims::select;
+use crate::claims::{SECOND_FACTOR, SECOND_FACTOR_AT, select};
 use crate::error::{AccountError, Result};
 use crate::host::Standing;
 use crate::jwt::{Jwt, MALFORMED, WRONG_SIGNATURE};
 use crate::provider::Provider;
 use crate::provider_claims::Purpose;
-use crate::rows::{Account, normalized};
+use crate::rows::{Account, Time, normalized};
 use crate::sessions::{ENDED, Session, User};
 use crate::{Accounts, Object};
 
@@ -32,12 +32,16 @@ pub struct Verified {
     pub session: Option<String>,
     /// False if the bearer is the database user itself.
     pub is_account: bool,
+    /// When a code has raised the session, in milliseconds since 1970.
+    pub raised_at_ms: Option<u64>,
 }
 
 impl Verified {
     /// The object that row rules see.
     pub fn auth(&self) -> Object {
-        self.user.auth()
+        let mut auth = self.user.auth();
+        auth.extend(self.raised_at_ms.map(|at_ms| (SECOND_FACTOR_AT.to_owned(), json!(Time(at_ms)))));
+        auth
     }
 }
 
@@ -50,11 +54,14 @@ impl User {
             claims.insert("email".to_owned(), normalized(email).into());
         }
         claims.extend(account.claims.clone());
+        // An earlier release may have stored claims of these names.
+        claims.retain(|name, _| name != SECOND_FACTOR && name != SECOND_FACTOR_AT);
         Self {
             uid: account.id.clone(),
             provider: account.provider.clone(),
             email: account.email.clone(),
             email_verified: account.email_verified,
+            second_factor: None,
             claims,
         }
     }
@@ -71,6 +78,7 @@ impl User {
         let mut auth = self.claims.clone();
         auth.insert("uid".to_owned(), Value::from(self.uid.as_str()));
         auth.insert("provider".to_owned(), Value::from(self.provider.as_str()));
+        auth.extend(self.second_factor.map(|is_raised| (SECOND_FACTOR.to_owned(), is_raised.into())));
         auth
     }
 }
@@ -86,13 +94,17 @@ impl Accounts {
         let (subject, expires_at_ms) = self.check_token(&provider, &token, Purpose::Access).await?;
         let account = subject.account(&provider, self.store.peek(&subject.uid).await?, self.host.now_ms())?;
         let (database_user, user) = self.admit(&account, Some(&provider))?;
+
+        // A provider's token has no session that a code could raise.
+        let second_factor = self.known_assurance(&account.id, None).await?.is_raised();
         Ok(Verified {
             database_user,
-            user,
+            user: User { second_factor, ..user },
             account: account.id,
             expires_at_ms,
             session: None,
             is_account: true,
+            raised_at_ms: None,
         })
     }
 
@@ -117,29 +129,27 @@ impl Accounts {
         let (uid, id) = token.text("sub").zip(token.text("sid")).ok_or(MALFORMED)?;
         let session =
             self.store.peek::<Session>(id).await?.filter(|session| session.account == uid).ok_or(ENDED)?;
-        if let Some(version) = &session.password_version {
-            let user = self.database_user(uid, version)?;
-            let session = Some(id.to_owned());
-            return Ok(Verified {
-                database_user: uid.to_owned(),
-                account: uid.to_owned(),
-                user,
-                expires_at_ms,
-                session,
-                is_account: false,
-            });
-        }
-        let account = self.store.peek::<Account>(uid).await?;
-        let account = account.filter(|account| account.epoch == session.epoch).ok_or(ENDED)?;
-        let provider = if account.is_external() { self.store.peek(&account.provider).await? } else { None };
-        let (database_user, user) = self.admit(&account, provider.as_ref())?;
+
+        let (database_user, user) = match &session.password_version {
+            Some(version) => (uid.to_owned(), self.database_user(uid, version)?),
+            None => {
+                let account = self.store.peek::<Account>(uid).await?;
+                let account = account.filter(|account| account.epoch == session.epoch).ok_or(ENDED)?;
+                let provider =
+                    if account.is_external() { self.store.peek(&account.provider).await? } else { None };
+                self.admit(&account, provider.as_ref())?
+            }
+        };
+
+        let assurance = self.known_assurance(uid, session.raise).await?;
         Ok(Verified {
             database_user,
-            user,
-            account: account.id,
+            user: session.describe(user, assurance)?,
+            account: uid.to_owned(),
             expires_at_ms,
             session: Some(id.to_owned()),
-            is_account: true,
+            is_account: session.password_version.is_none(),
+            raised_at_ms: assurance.raise().map(|raise| raise.at_ms),
         })
     }
 

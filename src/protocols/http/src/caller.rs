@@ -8,6 +8,7 @@ use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use photondb_accounts::Raise;
 use photondb_datum::Text;
 use photondb_reql::ReqlError;
 use photondb_server::access::ConnectionCount;
@@ -32,6 +33,8 @@ pub(crate) struct Caller {
     pub identity: Identity,
     /// The session's CSRF token, if the user was authenticated by a cookie.
     pub csrf: Option<String>,
+    /// The code with which that session began.
+    pub raise: Option<Raise>,
     pub peer: Peer,
     /// The transaction to which the queries of the request belong.
     pub transaction: Option<RequestTransaction>,
@@ -85,7 +88,14 @@ impl Caller {
         let logins = &shared.context.logins;
         let (options, sessions) = (&shared.endpoint.options, &shared.endpoint.sessions);
         let client = peer.client;
-        let caller = |identity, csrf| Self { identity, csrf, peer, transaction: None, idempotency_key: None };
+        let caller = |identity, csrf| Self {
+            identity,
+            csrf,
+            raise: None,
+            peer,
+            transaction: None,
+            idempotency_key: None,
+        };
         // Browsers never add this header on their own, so the page's origin does not matter.
         if let Some(bearer) = bearer(&parts.headers) {
             return Ok(caller(logins.log_in_bearer(bearer, client).await?, None));
@@ -104,11 +114,19 @@ impl Caller {
             };
             if identity.is_password() {
                 check_sender(parts, shared)?;
+                if !suffices(shared, &identity, None).await? {
+                    return Err(HttpError::second_factor_required(
+                        "This user has a second factor, so its password alone does not open the HTTP port. Send an API \
+                         key, or a token from POST /v1/api/auth/login with `code`.",
+                    ));
+                }
             }
             return Ok(caller(identity, None));
         }
         check_origin(parts, options)?;
-        if let Some(session) = sessions.find(&parts.headers).await {
+        if let Some(session) = sessions.find(&parts.headers).await
+            && suffices(shared, &session.identity, session.raise).await?
+        {
             let is_harmless = matches!(parts.method, Method::GET | Method::HEAD);
             let token = text(&parts.headers, CSRF_HEADER).unwrap_or_default();
             if !is_harmless && !session.has_csrf(token) {
@@ -116,7 +134,10 @@ impl Caller {
                     "A request with a session cookie needs the session's token in {CSRF_HEADER}; GET /api/session returns it."
                 )));
             }
-            return Ok(caller(session.identity, Some(session.cookie.csrf())));
+            return Ok(Self {
+                raise: session.raise,
+                ..caller(session.identity, Some(session.cookie.csrf()))
+            });
         }
         let Ok(identity) = logins.without_password(client).await else {
             return Err(HttpError::unauthorized(
@@ -156,6 +177,27 @@ pub(crate) fn check_sender(parts: &Parts, shared: &Shared) -> Result<(), HttpErr
     shared.context.logins.check_place(Peer::of_request(&parts.extensions)?.place(&parts.headers))?;
     check_origin(parts, &shared.endpoint.options)?;
     check_name(parts, &shared.endpoint.options)
+}
+
+/// Whether the login of a database user has shown the second factor, if that user has one. While `admin` has no password,
+/// anybody could remove it.
+async fn suffices(shared: &Shared, identity: &Identity, raise: Option<Raise>) -> Result<bool, HttpError> {
+    if !Logins::required(&shared.metadata()) {
+        return Ok(true);
+    }
+    Ok(shared.context.accounts.accepts_login(identity.user(), raise).await?)
+}
+
+/// Follows the right password of a database user who begins a session.
+pub(crate) async fn check_code(
+    shared: &Shared,
+    identity: &Identity,
+    code: Option<&str>,
+) -> Result<Option<Raise>, HttpError> {
+    if code.is_none() && suffices(shared, identity, None).await? {
+        return Ok(None);
+    }
+    Ok(shared.context.accounts.admit_user(identity.user(), code).await?)
 }
 
 /// Whether the name in a login is the e-mail address of an account. The names of database users take precedence.

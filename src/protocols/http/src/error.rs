@@ -88,6 +88,10 @@ impl HttpError {
         Self::new(StatusCode::FORBIDDEN, "Forbidden", message)
     }
 
+    pub(crate) fn second_factor_required(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::FORBIDDEN, "SecondFactorRequired", message)
+    }
+
     pub(crate) fn not_found(message: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_FOUND, "NotFound", message)
     }

@@ -7,7 +7,7 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, IntoResponseParts, Response};
 use photondb_catalog::{Principal, Role, State as CatalogState};
 use photondb_datum::Datum;
 use photondb_server::permissions_of;
@@ -17,12 +17,13 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::body;
-use crate::caller::{Caller, check_sender};
+use crate::caller::{Caller, check_code, check_sender};
 use crate::connection::Peer;
 use crate::cookies::set_cookies;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::origin::check_origin;
+use crate::sessions::Session;
 
 /// The request body of a login.
 #[derive(Deserialize)]
@@ -31,6 +32,8 @@ struct Credentials {
     user: String,
     #[serde(default)]
     password: String,
+    /// For a user with a second factor.
+    code: Option<String>,
 }
 
 /// Returns the user of the request, if it is authenticated, with permissions and the CSRF token.
@@ -49,7 +52,7 @@ pub(crate) async fn log_in(
     let (parts, body) = request.into_parts();
     // Otherwise, a page of another origin could log in its visitor as a user of its choice.
     check_origin(&parts, &shared.endpoint.options)?;
-    let Credentials { user, password } = credentials(&parts.headers, body).await?;
+    let Credentials { user, password, code } = credentials(&parts.headers, body).await?;
     let peer = Peer::of_request(&parts.extensions)?;
     let identity =
         shared.context.logins.log_in(Password { user: &user, password: &password }, peer.client).await?;
@@ -59,11 +62,16 @@ pub(crate) async fn log_in(
         ));
     }
     check_sender(&parts, &shared)?;
-    let session = shared.endpoint.sessions.begin(identity).await?;
+    let raise = check_code(&shared, &identity, code.as_deref()).await?;
+    let session = shared.endpoint.sessions.begin(identity, raise).await?;
     let answer =
         describe(&shared, Some(&session.identity.principal(peer.client)), Some(&session.cookie.csrf()));
-    let cookies = set_cookies(Some(&session.cookie), port(&parts, peer.is_secure), peer.is_secure);
-    Ok((cookies, Json(answer)).into_response())
+    Ok((cookies_of(&session, &parts, &peer), Json(answer)).into_response())
+}
+
+/// The headers that give a browser the cookie of a session.
+pub(crate) fn cookies_of(session: &Session, parts: &Parts, peer: &Peer) -> impl IntoResponseParts + use<> {
+    set_cookies(Some(&session.cookie), port(parts, peer.is_secure), peer.is_secure)
 }
 
 /// Ends the session of the cookie, if any.

@@ -55,6 +55,11 @@ const RESTRICTED: &[(Method, &str)] = &[
     (Method::POST, "/api/auth/me/delete"),
     (Method::POST, "/api/auth/me/language"),
     (Method::POST, "/api/auth/me/invitations"),
+    (Method::GET, "/api/auth/me/second-factor"),
+    (Method::POST, "/api/auth/me/second-factor"),
+    (Method::POST, "/api/auth/me/second-factor/verify"),
+    (Method::POST, "/api/auth/me/second-factor/recovery-codes"),
+    (Method::POST, "/api/auth/me/second-factor/remove"),
     (Method::POST, "/api/auth/verify"),
     (Method::POST, "/api/auth/logout"),
 ];

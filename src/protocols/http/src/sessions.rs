@@ -10,6 +10,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use axum::http::HeaderMap;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use photondb_accounts::Raise;
 use photondb_server::Context;
 use photondb_server::protocol::{Identity, ProtocolState};
 use photondb_server::records::{RECORDS, RecordChange, RecordKind};
@@ -22,6 +23,8 @@ use crate::limits::{SESSION_AGE_MAX, SESSION_IDLE_MAX, SESSION_USE_PERIOD, SESSI
 
 /// Pause before a logout is offered to the leader again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// Begins the record of a login with a code. Other records begin with a time, which is never that large.
+const RAISED: &[u8] = &[0xff];
 
 /// The login sessions.
 pub(crate) struct Sessions {
@@ -36,6 +39,8 @@ pub(crate) struct Sessions {
 pub(crate) struct Session {
     pub identity: Identity,
     pub cookie: Cookie,
+    /// Present if the login has shown a second factor.
+    pub raise: Option<Raise>,
 }
 
 #[derive(Clone)]
@@ -43,6 +48,8 @@ struct Entry {
     identity: Identity,
     began_ms: u64,
     used_ms: u64,
+    /// The serial number of the second factor that the login has shown.
+    factor: Option<u32>,
 }
 
 impl Session {
@@ -57,14 +64,27 @@ impl Entry {
         age(self.used_ms, now_ms) > SESSION_IDLE_MAX || age(self.began_ms, now_ms) > SESSION_AGE_MAX
     }
 
+    fn session(&self, cookie: Cookie) -> Session {
+        let raise = self.factor.map(|factor| Raise { factor, at_ms: self.began_ms });
+        Session { identity: self.identity.clone(), cookie, raise }
+    }
+
     fn encode(&self) -> Bytes {
-        [&self.used_ms.to_be_bytes()[..], &self.identity.encode()].concat().into()
+        let factor = self.factor.map(|factor| [RAISED, &factor.to_be_bytes()].concat()).unwrap_or_default();
+        [&factor[..], &self.used_ms.to_be_bytes(), &self.identity.encode()].concat().into()
     }
 
     fn decode(cookie: &Cookie, value: &[u8]) -> Option<Self> {
+        let (factor, value) = match value.strip_prefix(RAISED) {
+            Some(rest) => {
+                let (factor, rest) = rest.split_first_chunk()?;
+                (Some(u32::from_be_bytes(*factor)), rest)
+            }
+            None => (None, value),
+        };
         let (used_ms, identity) = value.split_first_chunk()?;
         let identity = Identity::decode(identity)?;
-        Some(Self { identity, began_ms: cookie.began_ms, used_ms: u64::from_be_bytes(*used_ms) })
+        Some(Self { identity, began_ms: cookie.began_ms, used_ms: u64::from_be_bytes(*used_ms), factor })
     }
 }
 
@@ -74,10 +94,11 @@ impl Sessions {
     }
 
     /// Starts a session.
-    pub(crate) async fn begin(&self, identity: Identity) -> Result<Session, HttpError> {
+    pub(crate) async fn begin(&self, identity: Identity, raise: Option<Raise>) -> Result<Session, HttpError> {
         let now_ms = now_ms();
         let cookie = Cookie::new(now_ms);
-        let entry = Entry { identity: identity.clone(), began_ms: now_ms, used_ms: now_ms };
+        let factor = raise.map(|raise| raise.factor);
+        let entry = Entry { identity: identity.clone(), began_ms: now_ms, used_ms: now_ms, factor };
         if !store(&self.server.context, RecordChange::Insert(cookie.key(), entry.encode())).await {
             let mut local = self.local.lock();
             if local.len() >= SESSIONS_MAX {
@@ -91,7 +112,7 @@ impl Sessions {
             }
             local.insert(cookie.key(), entry);
         }
-        Ok(Session { identity, cookie })
+        Ok(Session { identity, cookie, raise })
     }
 
     /// Returns the session of a request's cookie, unless its user was removed or has a new password.
@@ -107,7 +128,7 @@ impl Sessions {
         for cookie in &cookies {
             if let Some(entry) = self.local.lock().get_mut(&cookie.key()).filter(|entry| is_valid(entry)) {
                 entry.used_ms = now_ms;
-                return Some(Session { identity: entry.identity.clone(), cookie: cookie.clone() });
+                return Some(entry.session(cookie.clone()));
             }
         }
         let valid = |stored: Vec<(Cookie, Entry)>| stored.into_iter().find(|(_, entry)| is_valid(entry));
@@ -125,7 +146,7 @@ impl Sessions {
             // If this fails, the next request tries again.
             tokio::spawn(async move { store(&context, change).await });
         }
-        Some(Session { identity: entry.identity, cookie })
+        Some(entry.session(cookie))
     }
 
     /// The sessions that the cluster has stored for some cookies.

@@ -17,7 +17,7 @@ use subtle::ConstantTimeEq;
 use thiserror::Error;
 
 use super::port_key::ID_PREFIX;
-use super::store::{AuthStore, KEYS, run_here};
+use super::store::{AuthStore, FACTORS, KEYS, run_here};
 use super::{now_ms, random_bytes};
 use crate::system::Sources;
 
@@ -82,14 +82,20 @@ pub fn key_id(text: &str) -> Option<&str> {
         .then_some(id)
 }
 
-/// Deletes the keys of a user that has been dropped, so that a new user of its name does not inherit them. Blocks.
-pub(crate) fn delete_keys_of(sources: &Sources, user: &str) -> Result<(), ReqlError> {
-    let has_keys = sources.catalog.state().table(AUTH_DATABASE, KEYS).is_ok();
-    let Some(executor) = sources.executor.get().and_then(Weak::upgrade).filter(|_| has_keys) else {
-        return Ok(());
-    };
-    let delete = "user => r.table('keys').filter({user: user}).delete()";
-    run_here(&executor, sources.engine.as_ref(), delete, &[user.into()], &Cancel::default()).map(drop)
+/// Deletes the keys and the second factor of a user that has been dropped, so that a new user of its name does not inherit
+/// them. Blocks.
+pub(crate) fn delete_credentials_of(sources: &Sources, user: &str) -> Result<(), ReqlError> {
+    let Some(executor) = sources.executor.get().and_then(Weak::upgrade) else { return Ok(()) };
+    let deletions = [
+        (KEYS, "user => r.table('keys').filter({user: user}).delete()"),
+        (FACTORS, "user => r.table('factors').filter({id: user}).delete()"),
+    ];
+    for (table, delete) in deletions {
+        if sources.catalog.state().table(AUTH_DATABASE, table).is_ok() {
+            run_here(&executor, sources.engine.as_ref(), delete, &[user.into()], &Cancel::default())?;
+        }
+    }
+    Ok(())
 }
 
 /// A key as logins need it.

@@ -19,7 +19,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use super::erased_copies::erase_copies;
 use super::now_ms;
 use super::owned_rows::{erase_logged, erase_owned};
-use super::store::{ACCOUNTS, KEYS, run_here};
+use super::store::{ACCOUNTS, FACTORS, KEYS, run_here};
 use crate::context::Context;
 use crate::database::OpenDatabase;
 use crate::issues::Issue;
@@ -250,6 +250,10 @@ impl Eraser {
         erase_copies(&self.database, &self.cancel)?;
         if state.table(AUTH_DATABASE, KEYS).is_ok() {
             let delete = "uids => r.table('keys').filter(key => uids.contains(key('auth')('uid'))).delete()";
+            self.query(delete, &[Datum::array(erased.iter().cloned())])?;
+        }
+        if state.table(AUTH_DATABASE, FACTORS).is_ok() {
+            let delete = "uids => r.table('factors').getAll(r.args(uids)).delete()";
             self.query(delete, &[Datum::array(erased.iter().cloned())])?;
         }
         Ok(erased)

@@ -21,7 +21,7 @@ mod verified_token;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 pub use account_auth::account_auth;
-pub(crate) use api_key::delete_keys_of;
+pub(crate) use api_key::delete_credentials_of;
 pub use api_key::{KeyError, NewKey, key_id};
 pub use bearer::TOKEN_BYTES_MAX;
 pub(crate) use bearer::{BearerLogins, is_token};

@@ -15,11 +15,11 @@ use photondb_datum::{Datum, Object, Text};
 use photondb_table::{Change, CloseReason, Subscriber, Subscription, TableError};
 
 use super::lease::Lease;
-use super::store::{ACCOUNTS, KEYS, PROVIDERS, SESSIONS, SETTINGS, is_deleted};
+use super::store::{ACCOUNTS, FACTORS, KEYS, PROVIDERS, SESSIONS, SETTINGS, is_deleted};
 use crate::database::OpenDatabase;
 
 /// The tables on which logins depend.
-const WATCHED: [&str; 5] = [KEYS, SESSIONS, ACCOUNTS, PROVIDERS, SETTINGS];
+const WATCHED: [&str; 6] = [KEYS, SESSIONS, ACCOUNTS, FACTORS, PROVIDERS, SETTINGS];
 /// Below this number of subjects, those without leases are not removed.
 const SUBJECTS_SWEPT_MIN: usize = 1024;
 
@@ -226,6 +226,11 @@ impl Subscriber for TableWatcher {
         }
         if let Some((subject, reason)) = revoked_by(self.table, change.old.as_ref(), change.new.as_ref()) {
             revocations.revoke(&subject, reason);
+
+            // The owner of a second factor can also be a database user, whose tokens depend on its password.
+            if let (FACTORS, Subject::Account(owner)) = (self.table, subject) {
+                revocations.revoke(&Subject::Password(owner), reason);
+            }
         }
     }
 
@@ -247,6 +252,8 @@ fn revoked_by(table: &str, old: Option<&Datum>, new: Option<&Datum>) -> Option<(
     match table {
         KEYS if old.is_some() => Some((Subject::Key(id), KEY_REVOKED)),
         SESSIONS if new.is_none() => Some((Subject::Session(id), SESSION_ENDED)),
+        SESSIONS if old.is_some() && differs("raise") => Some((Subject::Session(id), ACCOUNT_CHANGED)),
+        FACTORS if differs("confirmed_at") => Some((Subject::Account(id), ACCOUNT_CHANGED)),
         ACCOUNTS if new.is_none_or(is_deleted) => Some((Subject::Account(id), ACCOUNT_DELETED)),
         ACCOUNTS if differs("claims") || differs("user") => Some((Subject::Account(id), ACCOUNT_CHANGED)),
         ACCOUNTS if old.is_some() && differs("provider_claims") => {
@@ -290,6 +297,11 @@ mod tests {
             (KEYS, Some(""), None, Some(KEY_REVOKED)),
             (SESSIONS, Some(""), Some(r#","generation":2"#), None),
             (SESSIONS, Some(""), None, Some(SESSION_ENDED)),
+            (SESSIONS, Some(""), Some(r#","raise":{"factor":1}"#), Some(ACCOUNT_CHANGED)),
+            (FACTORS, None, Some(""), None),
+            (FACTORS, Some(""), Some(r#","confirmed_at":1"#), Some(ACCOUNT_CHANGED)),
+            (FACTORS, Some(r#","confirmed_at":1"#), Some(r#","confirmed_at":1,"failures":1"#), None),
+            (FACTORS, Some(r#","confirmed_at":1"#), None, Some(ACCOUNT_CHANGED)),
             (ACCOUNTS, None, Some(r#","claims":{},"deleted_at":null"#), None),
             (ACCOUNTS, Some(""), Some(r#","email":"a@example.com""#), None),
             (

@@ -33,11 +33,13 @@ pub const SESSIONS: &str = "sessions";
 pub const PROVIDERS: &str = "providers";
 /// The table of settings.
 pub const SETTINGS: &str = "settings";
+/// The table of the second factors of accounts and of database users.
+pub(super) const FACTORS: &str = "factors";
 /// The table of codes that can be used once, and of queued mails.
 pub(super) const CODES: &str = "codes";
 
 /// All tables. Their primary key is `id`.
-const TABLES: &[&str] = &[KEYS, ACCOUNTS, SESSIONS, PROVIDERS, SETTINGS, CODES];
+const TABLES: &[&str] = &[KEYS, ACCOUNTS, SESSIONS, PROVIDERS, SETTINGS, CODES, FACTORS];
 /// The tables whose rows are deleted at their `expires_at`.
 const EXPIRING: &[&str] = &[SESSIONS, CODES];
 /// The secondary indexes, each as its table and its field.

@@ -5,19 +5,21 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use photondb_accounts::SECOND_FACTOR;
 use photondb_base::Cancel;
 use photondb_catalog::{Principal, State};
+use photondb_datum::Datum;
 use photondb_exec::{RestrictedLimits, StatementTransaction, limit_error};
 use photondb_reql::{Reason, ReqlError};
 use photondb_sync::limits::MUTATION_ROWS_MAX;
 use photondb_sync::{
     Answer, AttemptTime, ClientMessage, Doubts, Mutation, MutationLimits, Receipt, Rejection, RejectionKind,
-    ServerMessage,
+    ServerMessage, Verdict,
 };
 use photondb_table::Acknowledgement;
 
 use super::processor_time;
-use super::writes::{Stop, write_all};
+use super::writes::{MissingRow, Stop, write_all};
 use crate::auth::now_ms;
 use crate::box_future::BoxFuture;
 use crate::context::Context;
@@ -120,6 +122,11 @@ impl Runner {
         Receipt::of(&self.principal.uid().unwrap_or_default(), mutation)
     }
 
+    /// Whether the user has a second factor, which this session has not shown yet.
+    fn awaits_code(&self) -> bool {
+        self.principal.auth().get(SECOND_FACTOR) == Some(Datum::Bool(false))
+    }
+
     fn stored_answer(
         &self,
         transaction: &StatementTransaction,
@@ -185,7 +192,8 @@ impl Runner {
             .statement_caller(self.principal.clone(), Cancel::default(), None)
             .with_time_limit(deadline);
         let start = transaction.fork().savepoint();
-        let write = || transaction.run(&caller, None, |tables| write_all(&tables, mutation));
+        let missing = if self.awaits_code() { MissingRow::MayAppear } else { MissingRow::IsGone };
+        let write = || transaction.run(&caller, None, |tables| write_all(&tables, mutation, missing));
         let written = caller.allowance().spend(write).flatten().map_err(Stop::Failed).flatten();
         if written.is_err() {
             transaction.fork().roll_back_to(start);
@@ -218,6 +226,15 @@ impl Runner {
             && !doubts.gives_up(self.receipt(mutation.id), now_ms())
         {
             return Err(ReqlError::op_failed("The table is being altered.").because(Reason::Conflict));
+        }
+
+        // After a login, the replica sends its outbox while the user is still typing the code.
+        if self.awaits_code()
+            && Verdict::of(&error) == Verdict::Lasting(RejectionKind::Denied)
+            && !doubts.gives_up(self.receipt(mutation.id), now_ms())
+        {
+            let message = "A write waits for a code of the second factor.";
+            return Err(ReqlError::op_failed(message).because(Reason::Conflict));
         }
         doubts.judge(self.receipt(mutation.id), error, now_ms())
     }

@@ -17,6 +17,14 @@ pub(super) enum Stop {
     Failed(ReqlError),
 }
 
+/// What it means if the row of an update or a deletion is not found.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum MissingRow {
+    IsGone,
+    /// The rules may show it once the session has shown its second factor.
+    MayAppear,
+}
+
 impl From<AccessError> for Stop {
     fn from(error: AccessError) -> Self {
         let row = match error {
@@ -32,7 +40,11 @@ impl From<AccessError> for Stop {
     }
 }
 
-pub(super) fn write_all(tables: &StatementTables, mutation: &Mutation) -> Result<(), Stop> {
+pub(super) fn write_all(
+    tables: &StatementTables,
+    mutation: &Mutation,
+    missing: MissingRow,
+) -> Result<(), Stop> {
     if let Some(FunctionCall { database, name, arguments }) = &mutation.call {
         return Ok(tables.call_function(database, name, arguments, CallMode::Writing).map(drop)?);
     }
@@ -44,12 +56,12 @@ pub(super) fn write_all(tables: &StatementTables, mutation: &Mutation) -> Result
         let are_inserts = |left: &RowWrite, right: &RowWrite| {
             left.table == right.table && left.old.is_none() && right.old.is_none()
         };
-        writes.chunk_by(are_inserts).try_for_each(|writes| write(&open(&writes[0])?, writes))
+        writes.chunk_by(are_inserts).try_for_each(|writes| write(&open(&writes[0])?, writes, missing))
     })
 }
 
 /// Runs some inserts, or one other write.
-fn write(table: &StatementTable, writes: &[RowWrite]) -> Result<(), Stop> {
+fn write(table: &StatementTable, writes: &[RowWrite], missing: MissingRow) -> Result<(), Stop> {
     let first = &writes[0];
     let verb = if first.new.is_some() { Verb::Update } else { Verb::Delete };
     table.check_write(verb)?;
@@ -88,8 +100,12 @@ fn write(table: &StatementTable, writes: &[RowWrite]) -> Result<(), Stop> {
 
     let summary = summary?;
     check_not_skipped(&summary)?;
+
+    let message = "The row has been deleted, or is no longer visible.";
+    if summary.skipped > 0 && missing == MissingRow::MayAppear {
+        return Err(Stop::Failed(ReqlError::permission(message)));
+    }
     if summary.skipped > 0 && verb == Verb::Update {
-        let message = "The row has been deleted, or is no longer visible.";
         return Err(Stop::Rejected(RejectionKind::Conflict.with(message)));
     }
     Ok(())

@@ -11,7 +11,7 @@ use photondb_reql::ReqlError;
 
 use super::{Sources, SystemTable};
 use crate::auth::{
-    delete_keys_of, delete_private_queries_of, erase_user_table_rows, is_uid_of_account, now_ms,
+    delete_credentials_of, delete_private_queries_of, erase_user_table_rows, is_uid_of_account, now_ms,
 };
 
 /// The end of the year 9999.
@@ -97,7 +97,7 @@ impl Users {
             erase_user_table_rows(&self.0, &user.name)?;
         }
         self.0.wait_until_durable(editor.drop_user(name))?;
-        delete_keys_of(&self.0, name)?;
+        delete_credentials_of(&self.0, name)?;
         delete_private_queries_of(&self.0, name)
     }
 }

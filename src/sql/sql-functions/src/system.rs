@@ -6,7 +6,7 @@ use crate::call::Call;
 use crate::function::{Function, Rows, set, single_column, system};
 use crate::strings::quoting::KEYWORDS;
 use crate::types::{
-    BOOL, INT2, INT4, INT8, NAME, OID, RECORD, TEXT, TEXT_ARRAY, TypePattern, VOID, array_of, exact,
+    BOOL, INT2, INT4, INT8, JSONB, NAME, OID, RECORD, TEXT, TEXT_ARRAY, TypePattern, VOID, array_of, exact,
 };
 
 const REGCLASS: TypePattern = exact(Kind::Regclass);
@@ -15,6 +15,7 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     system("version", &[], TEXT),
     system("current_user", &[], NAME),
     system("current_user_id", &[], TEXT),
+    system("auth", &[], JSONB),
     system("snowflake_id", &[], INT8).volatile(),
     system("uuid_v7", &[], TEXT).volatile(),
     system("ulid", &[], TEXT).volatile(),

@@ -54,6 +54,12 @@ fn logins() {
 
 #[test]
 #[ignore = "long run; needs Chromium"]
+fn second_factor() {
+    run("second-factor.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
 fn graphql() {
     run("graphql.spec.ts");
 }

@@ -66,6 +66,18 @@ fn every_interface_gives_the_right_answers() {
 }
 
 #[test]
+#[ignore = "long run"]
+fn every_timer_runs() {
+    let mut python = PythonClient::fetch().expect("the Python driver can be fetched").command();
+    python.arg(workspace_root().join("benches/peers/timers")).arg("--photondb").arg(server_binary());
+    python.args(["--waiting", "1000", "--due", "200", "--lone", "3", "--idle", "1", "--runs", "1"]);
+
+    let output = Script::new(python, TIMEOUT).run().expect("the benchmark starts");
+    assert!(output.success, "{}\n{}", output.stdout, output.stderr);
+    assert!(output.stdout.contains("the delay of a lone one"), "{}", output.stdout);
+}
+
+#[test]
 #[ignore = "long run; needs Redis"]
 fn every_delivery_reaches_the_audience() {
     let mut python = PythonClient::fetch().expect("the Python driver can be fetched").command();

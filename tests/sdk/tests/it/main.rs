@@ -77,6 +77,17 @@ fn restored_files() {
 }
 
 #[test]
+fn second_factor() {
+    Package::open().run("vitest", &["run", "test/second-factor.test"]);
+}
+
+#[test]
+#[ignore = "long run"]
+fn second_factor_through_faults_and_restores() {
+    Package::open().run("vitest", &["run", "test/second-factor-fate"]);
+}
+
+#[test]
 fn timers() {
     Package::open().run("vitest", &["run", "test/timers.test"]);
 }
@@ -88,7 +99,7 @@ fn deliveries() {
 }
 
 #[test]
-#[ignore = "long run"]
+#[ignore = "long run; needs faketime"]
 fn timers_through_faults_and_restores() {
     Package::open().run("vitest", &["run", "test/timers-fate"]);
 }

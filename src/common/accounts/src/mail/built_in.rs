@@ -33,6 +33,8 @@ pub enum MailKind {
     PasswordChanged,
     /// Reports a new address to the former one.
     AddressChanged,
+    /// Reports that a second factor was added or removed.
+    SecondFactorChanged,
 }
 
 impl fmt::Display for MailKind {
@@ -43,7 +45,7 @@ impl fmt::Display for MailKind {
 
 impl MailKind {
     /// All kinds.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Signup,
         Self::Verify,
         Self::NewAddress,
@@ -55,6 +57,7 @@ impl MailKind {
         Self::AddressTaken,
         Self::PasswordChanged,
         Self::AddressChanged,
+        Self::SecondFactorChanged,
     ];
 
     /// What precedes the code in the fragment of the link. `None` if the mail has no code.
@@ -65,9 +68,11 @@ impl MailKind {
             // So every page that can reset a password also accepts invitations.
             Self::Invitation => Some("photondb_action=reset&invited=true"),
             Self::Login => Some("photondb_action=login"),
-            Self::InvitationNotice | Self::AddressTaken | Self::PasswordChanged | Self::AddressChanged => {
-                None
-            }
+            Self::InvitationNotice
+            | Self::AddressTaken
+            | Self::PasswordChanged
+            | Self::AddressChanged
+            | Self::SecondFactorChanged => None,
         }
     }
 
@@ -129,7 +134,10 @@ impl Phrases {
             }
             MailKind::Invitation => parts.extend([week, "."]),
             MailKind::InvitationNotice => parts.push("{{#link}}\n\n{{link}}{{/link}}"),
-            MailKind::AddressTaken | MailKind::PasswordChanged | MailKind::AddressChanged => {}
+            MailKind::AddressTaken
+            | MailKind::PasswordChanged
+            | MailKind::AddressChanged
+            | MailKind::SecondFactorChanged => {}
         }
         MailText { subject: ["{{#app}}{{app}}: {{/app}}", subject].concat(), text: parts.concat() + "\n" }
     }
@@ -166,6 +174,11 @@ const ENGLISH: Phrases = Phrases {
         MailKind::PasswordChanged => (
             "Your password has changed",
             "The password of your account has changed. If that was not you, reset it now.",
+        ),
+        MailKind::SecondFactorChanged => (
+            "Your second factor has changed",
+            "A second factor was added to your account, or removed from it. If that was not you, contact \
+             the support of the application.",
         ),
         MailKind::AddressChanged => (
             "Your address has changed",
@@ -217,6 +230,11 @@ const GERMAN: Phrases = Phrases {
             "Das Passwort Ihres Kontos wurde geändert. Wenn Sie das nicht waren, setzen Sie es jetzt \
              zurück.",
         ),
+        MailKind::SecondFactorChanged => (
+            "Ihr zweiter Faktor wurde geändert",
+            "Für Ihr Konto wurde ein zweiter Faktor eingerichtet oder entfernt. Wenn Sie das nicht waren, \
+             wenden Sie sich an den Support der Anwendung.",
+        ),
         MailKind::AddressChanged => (
             "Ihre Adresse wurde geändert",
             "Ihr Konto hat jetzt eine andere Adresse. Wenn Sie das nicht waren, wenden Sie sich an den \
@@ -256,6 +274,11 @@ const SPANISH: Phrases = Phrases {
         MailKind::PasswordChanged => (
             "Tu contraseña ha cambiado",
             "La contraseña de tu cuenta ha cambiado. Si no has sido tú, restablécela ahora.",
+        ),
+        MailKind::SecondFactorChanged => (
+            "Tu segundo factor ha cambiado",
+            "Se ha añadido o eliminado un segundo factor en tu cuenta. Si no has sido tú, contacta con el \
+             soporte de la aplicación.",
         ),
         MailKind::AddressChanged => (
             "Tu dirección ha cambiado",
@@ -305,6 +328,11 @@ const FRENCH: Phrases = Phrases {
             "Votre mot de passe a changé",
             "Le mot de passe de votre compte a changé. Si ce n'était pas vous, réinitialisez-le \
              maintenant.",
+        ),
+        MailKind::SecondFactorChanged => (
+            "Votre second facteur a changé",
+            "Un second facteur a été ajouté à votre compte, ou en a été retiré. Si ce n'était pas vous, \
+             contactez l'assistance de l'application.",
         ),
         MailKind::AddressChanged => (
             "Votre adresse a changé",

@@ -39,6 +39,7 @@ pub(crate) enum Letter {
     PasswordChanged,
     /// To the former address.
     AddressChanged,
+    SecondFactorChanged,
 }
 
 impl Letter {
@@ -82,6 +83,9 @@ impl Accounts {
         let mut draft = match (&row.letter, &holder) {
             (Letter::PasswordChanged, _) => Some(Draft::new(MailKind::PasswordChanged, &row.to, None, None)),
             (Letter::AddressChanged, _) => Some(Draft::new(MailKind::AddressChanged, &row.to, None, None)),
+            (Letter::SecondFactorChanged, _) => {
+                Some(Draft::new(MailKind::SecondFactorChanged, &row.to, None, None))
+            }
             (Letter::Invitation(invitation), _) => {
                 self.draft_invitation(invitation, &row.to, holder.as_ref()).await?
             }

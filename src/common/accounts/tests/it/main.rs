@@ -12,6 +12,7 @@ mod management;
 mod own_account;
 mod passwords;
 mod providers;
+mod second_factor;
 mod sessions;
 mod support;
 mod templates;

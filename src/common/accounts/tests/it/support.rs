@@ -30,6 +30,7 @@ pub const START_SEC: u64 = 1_800_000_000;
 pub struct MemoryHost {
     elapsed_ms: AtomicU64,
     pub is_follower: AtomicBool,
+    pub is_upgrading: AtomicBool,
     pub rows: Mutex<BTreeMap<(Table, String), Value>>,
     /// What providers answer, by URL. A number is a status. Other URLs cannot be reached.
     pub documents: Mutex<BTreeMap<String, Value>>,
@@ -56,11 +57,15 @@ fn interleaved<'a, T: Send>(step: impl FnOnce() -> T + Send + 'a) -> HostFuture<
 
 impl Host for MemoryHost {
     fn now_ms(&self) -> u64 {
-        START_SEC * 1000 + self.elapsed_ms.load(Ordering::Relaxed)
+        (START_SEC * 1000).wrapping_add(self.elapsed_ms.load(Ordering::Relaxed))
     }
 
     fn is_leader(&self) -> bool {
         !self.is_follower.load(Ordering::Relaxed)
+    }
+
+    fn is_upgraded(&self) -> bool {
+        !self.is_upgrading.load(Ordering::Relaxed)
     }
 
     fn has_tables(&self) -> HostFuture<'_, bool> {
@@ -267,6 +272,11 @@ impl World {
 
     pub fn advance_sec(&self, seconds: u64) {
         self.host.elapsed_ms.fetch_add(seconds * 1000, Ordering::Relaxed);
+    }
+
+    /// Also to before the start.
+    pub fn set_clock_sec(&self, seconds: u64) {
+        self.host.elapsed_ms.store((seconds * 1000).wrapping_sub(START_SEC * 1000), Ordering::Relaxed);
     }
 
     pub fn publish(&self, keys: &[&Key]) {

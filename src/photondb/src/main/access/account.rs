@@ -103,6 +103,8 @@ enum AccountVerb {
     ResetCode(Account),
     /// End all sessions of an account, and close their connections
     Logout(Account),
+    /// Remove the second factor of an account whose owner has lost it
+    RemoveSecondFactor(Account),
     /// Print or change the settings for sign-up and logins
     Settings(Settings),
     /// Let the running server send a mail, and fail unless its mail server accepts it
@@ -230,6 +232,11 @@ fn work(verb: &AccountVerb, api: &Api, output: OutputArguments) -> Result<(), Co
         AccountVerb::Logout(account) => {
             account.change((api, output), ("Ended the sessions of", "logged_out"), |path| {
                 api.call(Method::DELETE, &format!("{path}/sessions"))
+            })
+        }
+        AccountVerb::RemoveSecondFactor(account) => {
+            account.change((api, output), ("Removed the second factor of", "changed"), |path| {
+                api.call(Method::DELETE, &format!("{path}/second-factor"))
             })
         }
         AccountVerb::ResetCode(account) => {

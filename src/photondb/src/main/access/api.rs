@@ -1,5 +1,6 @@
 //! A client of the server's routes below `/api`.
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::Args;
@@ -14,6 +15,7 @@ use ureq::http::{Method, Request, StatusCode};
 use crate::admin::status::field;
 use crate::command_error::CommandError;
 use crate::output::{OutputArguments, plain_text};
+use crate::password;
 use crate::session::{Address, Credential, SessionArguments};
 
 /// How long a request may take, unless it names its own limit.
@@ -53,7 +55,7 @@ impl ApiArguments {
             Some(url) => HttpPort::new(url.clone(), &self.session)?,
             None => HttpPort::find(&self.session, &credential)?,
         };
-        Ok(Api { port, credential })
+        Ok(Api { port, credential, token: OnceLock::new() })
     }
 }
 
@@ -61,6 +63,8 @@ impl ApiArguments {
 pub struct Api {
     port: HttpPort,
     credential: Credential,
+    /// Stands in for the password of a user with a second factor.
+    token: OnceLock<Credential>,
 }
 
 impl Api {
@@ -71,8 +75,7 @@ impl Api {
 
     /// Sends a request with a JSON body.
     pub fn send(&self, method: Method, path: &str, body: &Datum) -> Result<Datum, CommandError> {
-        let body = json::to_string(body).map_err(|error| CommandError::Usage(error.to_string()))?;
-        self.exchange(method, path, body)
+        self.exchange(method, path, text_of(body)?)
     }
 
     /// Returns the items of all pages of a list.
@@ -101,7 +104,37 @@ impl Api {
         body: &str,
         timeout: Duration,
     ) -> Result<(StatusCode, Datum), CommandError> {
-        self.port.exchange(method, path, Some(&self.credential), body, timeout)
+        let path = format!("api/{path}");
+        let send = |credential| self.port.exchange(method.clone(), &path, Some(credential), body, timeout);
+        if let Some(token) = self.token.get() {
+            return send(token);
+        }
+
+        let (status, answer) = send(&self.credential)?;
+        if field(&answer, &["error", "kind"]).as_str() == Some("SecondFactorRequired")
+            && let Some(token) = self.log_in_with_code()?
+        {
+            return send(self.token.get_or_init(|| token));
+        }
+        Ok((status, answer))
+    }
+
+    /// Asks for a code of the user's second factor. `None` without a password or a terminal.
+    fn log_in_with_code(&self) -> Result<Option<Credential>, CommandError> {
+        let Credential::Password { user, password } = &self.credential else { return Ok(None) };
+        let Ok(code) = password::ask(&format!("Code of the second factor of user \"{user}\": ")) else {
+            return Ok(None);
+        };
+
+        let fields = [("user", user), ("password", password), ("code", &code)];
+        let body =
+            text_of(&Datum::object(fields.map(|(name, value)| (name, Datum::string(value.as_str())))))?;
+        let (status, answer) =
+            self.port.exchange(Method::POST, "v1/api/auth/login", None, &body, REQUEST_TIMEOUT)?;
+        match field(&answer, &["access_token"]).as_str() {
+            Some(token) => Ok(Some(Credential::Bearer(token.to_owned()))),
+            None => Err(self.refusal(status, &answer)),
+        }
     }
 
     /// The error for a response that is no success.
@@ -116,6 +149,19 @@ impl Api {
             _ => CommandError::Refused(message),
         }
     }
+}
+
+impl Drop for Api {
+    fn drop(&mut self) {
+        // If this fails, the token expires by itself.
+        if let Some(token) = self.token.get() {
+            drop(self.port.exchange(Method::POST, "api/auth/logout", Some(token), "", REQUEST_TIMEOUT));
+        }
+    }
+}
+
+fn text_of(body: &Datum) -> Result<String, CommandError> {
+    json::to_string(body).map_err(|error| CommandError::Usage(error.to_string()))
 }
 
 /// Escapes a text for a segment of a path, or for a parameter.
@@ -151,7 +197,7 @@ impl HttpPort {
         let found = Self::new(format!("{scheme}://{}", Address { port, ..driver.clone() }), session)?;
         // Behind forwarded ports, this address may belong to something else, which must not get the credential.
         let (_, answer) = found
-            .exchange(Method::GET, "session", None, "", REQUEST_TIMEOUT)
+            .exchange(Method::GET, "api/session", None, "", REQUEST_TIMEOUT)
             .map_err(|error| missing(error.to_string()))?;
         match field(&answer, &["server", "id"]) == server {
             true => Ok(found),
@@ -159,7 +205,7 @@ impl HttpPort {
         }
     }
 
-    /// Returns the status and the JSON of the response. `path` is relative to `/api/`.
+    /// Returns the status and the JSON of the response.
     fn exchange(
         &self,
         method: Method,
@@ -169,7 +215,7 @@ impl HttpPort {
         timeout: Duration,
     ) -> Result<(StatusCode, Datum), CommandError> {
         let failed = |source| CommandError::Http { url: self.url.clone(), source: Box::new(source) };
-        let mut request = Request::builder().method(method).uri(format!("{}/api/{path}", self.url));
+        let mut request = Request::builder().method(method).uri(format!("{}/{path}", self.url));
         request = request.header(ACCEPT, "application/json");
         if let Some(credential) = credential {
             request = request.header(AUTHORIZATION, credential.for_http());

@@ -168,6 +168,17 @@ pub(super) async fn reset_code(
     Ok(Json(code))
 }
 
+pub(super) async fn remove_second_factor(
+    State(shared): Server,
+    AccountManager(manager, author): AccountManager,
+    PathParameters(uid): PathParameters<String>,
+) -> Result<StatusCode, HttpError> {
+    shared.context.accounts.remove_second_factor(manager, &uid).await?;
+    let event = format!("The second factor of account `{uid}` was removed.");
+    shared.context.process.audit.note(&author, "account", event);
+    Ok(StatusCode::NO_CONTENT)
+}
+
 pub(super) async fn end_sessions(
     State(shared): Server,
     AccountManager(manager, author): AccountManager,

@@ -9,7 +9,10 @@ use axum::http::StatusCode;
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Redirect, Response};
-use photondb_accounts::{BrowserLogin, Callback, Grant, MailRequest, Object, Proof, Signup, Tokens, User};
+use photondb_accounts::{
+    BrowserLogin, Callback, Grant, MailRequest, Object, Proof, SECOND_FACTOR, SECOND_FACTOR_AT, Signup,
+    Tokens, User,
+};
 use photondb_web::called;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -114,11 +117,13 @@ pub(super) async fn log_out(
 pub(super) async fn me(State(shared): State<Arc<Shared>>, caller: Caller) -> Result<Json<User>, HttpError> {
     let auth = photondb_datum::json::to_string(&caller.principal().auth()).unwrap_or_default();
     let mut claims: Object = serde_json::from_str(&auth).unwrap_or_default();
+    let second_factor = claims.remove(SECOND_FACTOR).as_ref().and_then(Value::as_bool);
+    claims.remove(SECOND_FACTOR_AT);
     let mut take = |name| claims.remove(name).as_ref().and_then(Value::as_str).map(str::to_owned);
     let (uid, provider) =
         take("uid").zip(take("provider")).ok_or_else(|| HttpError::unauthorized("No user is logged in."))?;
     let (email, is_verified) = shared.context.accounts.email_of(&uid, &provider).await?.unzip();
-    Ok(Json(User { uid, provider, email, email_verified: is_verified == Some(true), claims }))
+    Ok(Json(User { uid, provider, email, email_verified: is_verified == Some(true), second_factor, claims }))
 }
 
 pub(super) async fn jwks(State(shared): State<Arc<Shared>>) -> Result<Json<Value>, HttpError> {

@@ -4,6 +4,7 @@ mod administration;
 mod logins;
 mod mail;
 mod own_account;
+mod second_factor;
 
 use std::sync::Arc;
 
@@ -42,6 +43,10 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
         .route("/api/auth/me/signup", post(own_account::sign_up))
         .route("/api/auth/me/sessions", get(own_account::sessions).delete(own_account::end_other_sessions))
         .route("/api/auth/me/sessions/{id}", delete(own_account::end_session))
+        .route("/api/auth/me/second-factor", get(second_factor::describe).post(second_factor::enrol))
+        .route("/api/auth/me/second-factor/verify", post(second_factor::verify))
+        .route("/api/auth/me/second-factor/recovery-codes", post(second_factor::renew_recovery_codes))
+        .route("/api/auth/me/second-factor/remove", post(second_factor::remove))
         .route("/api/auth/me/delete", post(own_account::delete))
         .route("/api/auth/jwks", get(logins::jwks))
         .route("/api/auth/authorize", get(logins::authorize))
@@ -51,6 +56,7 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
         .route("/api/auth/accounts/{uid}/restore", post(admin::restore))
         .route("/api/auth/accounts/{uid}/reset-code", post(admin::reset_code))
         .route("/api/auth/accounts/{uid}/sessions", delete(admin::end_sessions))
+        .route("/api/auth/accounts/{uid}/second-factor", delete(admin::remove_second_factor))
         .route("/api/auth/import", post(admin::import))
         .route("/api/auth/mail", get(mail::status))
         .route("/api/auth/mail/preview", post(mail::preview))
@@ -102,6 +108,7 @@ impl From<AccountError> for HttpError {
                 Self::unauthorized(message)
             }
             AccountError::Forbidden(_) => Self::forbidden(message),
+            AccountError::CodeRequired => Self::second_factor_required(message),
             AccountError::NotFound(_) => Self::not_found(message),
             AccountError::Conflict(_) => Self::new(StatusCode::CONFLICT, "Conflict", message),
             AccountError::TooMany(seconds) => {

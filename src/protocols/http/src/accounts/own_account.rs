@@ -53,7 +53,7 @@ impl Owner {
 }
 
 /// A small JSON body that may be left out.
-pub(super) struct OptionalBody<T>(T);
+pub(super) struct OptionalBody<T>(pub T);
 
 impl<S: Sync, T: DeserializeOwned + Default> FromRequest<S> for OptionalBody<T> {
     type Rejection = HttpError;

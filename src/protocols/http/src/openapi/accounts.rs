@@ -80,17 +80,24 @@ fn self_service() -> Vec<(&'static str, Value)> {
     session.extend([("current", boolean()), ("user_agent", or_null(string()))]);
     let sessions =
         [("items", list(all_required(&session))), ("next", or_null(string())), ("truncated", boolean())];
+    let factor =
+        [("enabled", boolean()), ("recovery_codes_left", number()), ("recovery_codes", list(string()))];
     vec![
         ("Accepted", object(&[], &[])),
         ("Address", texts(&["email"], &[])),
+        ("Code", texts(&["code"], &[])),
         ("Confirmation", texts(&["code"], &["password"])),
+        ("Enrolment", texts(&["secret", "uri"], &[])),
         ("MailLink", texts(&[], &["redirect_uri"])),
         ("NewAddress", texts(&["email", "password"], &["redirect_uri"])),
+        ("NewSecondFactor", texts(&[], &["password", "issuer"])),
+        ("OptionalCode", texts(&[], &["code"])),
         ("OwnDeletion", texts(&[], &["password"])),
         ("OwnLanguage", texts(&["language"], &[])),
         ("OwnSessions", object(&sessions, &["items", "next"])),
         ("PasswordChange", texts(&["current_password", "password"], &[])),
         ("ResetRequest", texts(&["email"], &["redirect_uri"])),
+        ("SecondFactor", object(&factor, &["enabled", "recovery_codes_left"])),
     ]
 }
 
@@ -162,12 +169,14 @@ fn user_fields() -> Vec<(&'static str, Value)> {
 }
 
 fn user() -> Value {
-    object(&user_fields(), &["uid", "provider", "email", "claims"])
+    let mut fields = user_fields();
+    fields.push(("second_factor", boolean()));
+    object(&fields, &["uid", "provider", "email", "claims"])
 }
 
 fn account() -> Value {
     let mut fields = user_fields();
-    fields.push(("language", string()));
+    fields.extend([("language", string()), ("has_second_factor", boolean())]);
     fields.extend([("user", or_null(string())), ("created_at", string()), ("deleted_at", or_null(string()))]);
     object(&fields, &["uid", "provider", "email", "claims", "user", "created_at", "deleted_at"])
 }

@@ -145,6 +145,8 @@ const TABLES: &[(&str, &str, &[Payload])] =
 const PAGE: &[(&str, &str, &[Payload])] = &[("200", "The documents.", &[Payload::Json("Page"), LINES])];
 const DOCUMENT: &[(&str, &str, &[Payload])] = &[("200", "The document.", &[Payload::Json("Document")])];
 const SESSION: &[(&str, &str, &[Payload])] = &[("200", "The current user.", &[Payload::Json("Session")])];
+const SECOND_FACTOR: &[(&str, &str, &[Payload])] =
+    &[("200", "The second factor.", &[Payload::Json("SecondFactor")])];
 const ACCOUNT: &[(&str, &str, &[Payload])] = &[("200", "The account.", &[Payload::Json("Account")])];
 const MAIL_QUEUED: (&str, &str, &[Payload]) =
     ("202", "A mail with the next step may follow.", &[Payload::Json("Accepted")]);
@@ -260,6 +262,11 @@ operations! {
     "get" "/api/auth/me/sessions" "ownSessions" "accounts" "The caller's sessions." [] [] &[("200", "The sessions, the last used one first.", &[Payload::Json("OwnSessions")])];
     "delete" "/api/auth/me/sessions" "endOtherSessions" "accounts" "Ends the caller's other sessions." [] [] NOTHING;
     "delete" "/api/auth/me/sessions/{id}" "endOwnSession" "accounts" "Ends one of the caller's sessions." [] [] NOTHING;
+    "get" "/api/auth/me/second-factor" "ownSecondFactor" "accounts" "Whether the caller has a second factor." [] [] SECOND_FACTOR;
+    "post" "/api/auth/me/second-factor" "enrolSecondFactor" "accounts" "Creates a secret, which counts after its first code." [] [Payload::Json("NewSecondFactor")] &[("200", "The secret.", &[Payload::Json("Enrolment")])];
+    "post" "/api/auth/me/second-factor/verify" "verifySecondFactor" "accounts" "Raises the session with a code. The first one returns the recovery codes." [] [Payload::Json("Code")] SECOND_FACTOR;
+    "post" "/api/auth/me/second-factor/recovery-codes" "renewRecoveryCodes" "accounts" "Replaces all recovery codes." [] [Payload::Json("OptionalCode")] SECOND_FACTOR;
+    "post" "/api/auth/me/second-factor/remove" "removeOwnSecondFactor" "accounts" "Removes the caller's second factor." [] [Payload::Json("OptionalCode")] NOTHING;
     "post" "/api/auth/me/delete" "deleteOwnAccount" "accounts" "Erases the caller's account and rows." [] [Payload::Json("OwnDeletion")] &[("204", "They are erased.", &[]), ("202", "The account is deleted, and some rows will be erased later.", &[Payload::Json("Accepted")])];
     "get" "/api/auth/jwks" "jwks" "accounts" "The public keys that verify access tokens." [] [] &[("200", "The keys.", &[Payload::Json("KeySet")])];
     "get" "/api/auth/authorize" "authorize" "accounts" "Begins a browser login at a provider." [&["provider", "redirect_uri", "code_challenge", "state"]] [] REDIRECT;
@@ -273,6 +280,7 @@ operations! {
     "post" "/api/auth/accounts/{uid}/restore" "restoreAccount" "accounts" "Lets a deleted account log in again." [] [] ACCOUNT;
     "post" "/api/auth/accounts/{uid}/reset-code" "resetCode" "accounts" "Issues a code that sets a new password." [] [] &[("200", "The code.", &[Payload::Json("ResetCode")])];
     "delete" "/api/auth/accounts/{uid}/sessions" "endSessions" "accounts" "Ends all sessions of an account." [] [] NOTHING;
+    "delete" "/api/auth/accounts/{uid}/second-factor" "removeSecondFactor" "accounts" "Removes the second factor of an account." [] [] NOTHING;
     "post" "/api/auth/import" "importAccounts" "accounts" "Creates accounts with their uids and password hashes." [] [Payload::Json("AccountImport")] &[("200", "What was imported, and what was not.", &[Payload::Json("AccountImportReport")])];
     "get" "/api/auth/mail" "mailStatus" "accounts" "How the leader's mails have fared." [] [] &[("200", "The counters, and in development the mails.", &[Payload::Json("MailStatus")])];
     "post" "/api/auth/mail/preview" "previewMail" "accounts" "Writes a mail with invented values." [] [Payload::Json("MailSample")] &[("200", "The mail.", &[Payload::Json("MailText")])];

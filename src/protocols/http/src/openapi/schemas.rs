@@ -12,7 +12,10 @@ pub(super) fn all() -> Vec<(&'static str, Value)> {
         ("Passages", object(&[("passages", list(passage()))], &["passages"])),
         ("Transaction", object(&[("id", string())], &["id"])),
         ("Session", session()),
-        ("Credentials", closed(object(&[("user", string()), ("password", string())], &["user"]))),
+        (
+            "Credentials",
+            closed(object(&[("user", string()), ("password", string()), ("code", string())], &["user"])),
+        ),
         ("Databases", object(&[("databases", list(string()))], &["databases"])),
         ("NewDatabase", closed(object(&[("name", string())], &["name"]))),
         ("Database", object(&[("name", string()), ("tables", list(string()))], &["name", "tables"])),

@@ -78,7 +78,7 @@ fn logins_and_health() -> [(&'static str, Value); 5] {
     });
     let health = json!({ "status": { "enum": ["healthy", "unhealthy"] }, "reason": text, "version": text, "api_version": text });
     [
-        ("SqlLogin", object(json!({ "user": text, "password": text }), &["user"])),
+        ("SqlLogin", object(json!({ "user": text, "password": text, "code": text }), &["user"])),
         (
             "SqlTokens",
             object(tokens, &["user", "access_token", "refresh_token", "expires_at", "refresh_expires_at"]),

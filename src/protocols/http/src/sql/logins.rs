@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use crate::accounts::JsonBody;
 use crate::body;
-use crate::caller::{Caller, is_account};
+use crate::caller::{Caller, check_code, is_account};
 use crate::connection::Peer;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
@@ -36,6 +36,8 @@ pub(super) struct Credentials {
     user: String,
     #[serde(default)]
     password: String,
+    /// For a database user with a second factor.
+    code: Option<String>,
 }
 
 #[derive(Default, Deserialize)]
@@ -48,11 +50,16 @@ struct Refresh {
 pub(super) async fn log_in(
     State(shared): State<Arc<Shared>>,
     parts: Parts,
-    JsonBody(Credentials { user, password }): JsonBody<Credentials>,
+    JsonBody(Credentials { user, password, code }): JsonBody<Credentials>,
 ) -> Answer {
     let client = Peer::of_request(&parts.extensions)?.client;
     let context = &shared.context;
     let tokens = if is_account(&shared, &user).await {
+        if code.is_some() {
+            return Err(HttpError::bad_request(
+                "An account logs in first, and then posts its `code` to /api/auth/me/second-factor/verify.",
+            ));
+        }
         context.accounts.log_in(Grant::Password { email: user, password }, client.ip()).await?
     } else {
         // As for HTTP Basic. An empty password is known to every page.
@@ -67,7 +74,8 @@ pub(super) async fn log_in(
         let version = identity.password_version().ok_or_else(|| {
             HttpError::bad_request("An API key or token needs no login. Send it with each request (Bearer).")
         })?;
-        context.accounts.begin_user_session(identity.user(), version).await?
+        let raise = check_code(&shared, &identity, code.as_deref()).await?;
+        context.accounts.begin_user_session(identity.user(), version, raise).await?
     };
     describe_tokens(&shared, &parts, tokens).await
 }

@@ -87,6 +87,10 @@ impl Host for ServerHost {
         self.context.upgrade().is_some_and(|context| context.led_database().is_some())
     }
 
+    fn is_upgraded(&self) -> bool {
+        self.state().is_some_and(|state| state.is_upgraded())
+    }
+
     fn has_tables(&self) -> HostFuture<'_, bool> {
         Box::pin(async {
             let is_missing = || self.state().is_some_and(|state| state.database(AUTH_DATABASE).is_err());

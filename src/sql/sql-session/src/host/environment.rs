@@ -16,6 +16,7 @@ use photondb_sql_catalog::{self as catalogs, Catalog, Role, Setting, Source};
 use photondb_sql_exec::Row;
 use photondb_sql_plan::Table;
 use photondb_sql_schema::{enumeration, holds_functions, schemas_of};
+use photondb_sql_value::stored::json_from_datum;
 use photondb_sql_value::{Environment, Error, Result, RoutineCall, SqlState, TimeZone, Value};
 use photondb_table::ids::IdKind;
 
@@ -261,6 +262,10 @@ impl Environment for StatementEnvironment {
                     .principal()
                     .uid()
                     .map_or(Value::Null, |uid| Value::text(uid.as_str())));
+            }
+            ("auth", []) => {
+                let auth = json_from_datum(&self.names.caller.principal().auth());
+                return Ok(auth.map_or(Value::Null, Value::Jsonb));
             }
             ("pg_notify", [channel, payload]) => return self.notify(channel, payload),
             ("pg_blocking_pids", [Value::Int(process_id)]) => {

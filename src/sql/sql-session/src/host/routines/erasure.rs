@@ -10,6 +10,7 @@ use crate::host::environment::StatementEnvironment;
 
 /// The functions about the server and the session that need no rights and change nothing.
 const OPEN_FUNCTIONS: &[&str] = &[
+    "auth",
     "current_database",
     "current_role",
     "current_schema",

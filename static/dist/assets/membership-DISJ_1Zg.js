@@ -1,1 +1,0 @@
-import{b as e}from"./unsaved.svelte-CqkhSR_j.js";import{Q as t,Z as n,t as r}from"./session.svelte-B-MRBdmc.js";async function i(){return r.sees(`replication`)&&e(n`${t(`replication`)}.isEmpty()`).catch(()=>!1)}export{i as t};

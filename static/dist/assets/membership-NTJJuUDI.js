@@ -1,0 +1,1 @@
+import{x as e}from"./unsaved.svelte-ClyGR0IT.js";import{Q as t,Z as n,t as r}from"./session.svelte-Cq-RSVtz.js";async function i(){return r.sees(`replication`)&&e(n`${t(`replication`)}.isEmpty()`).catch(()=>!1)}export{i as t};
