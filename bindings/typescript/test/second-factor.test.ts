@@ -32,8 +32,8 @@ test("the examples of the guide work, and the rules hold on each interface", asy
     const { reql, sql, send } = routesOf(server, headers);
     return [
       (await reql("[r.table('salaries').count(), r.table('notes').count()]")).body.result,
-      (await send("GET", "tables/salaries/documents/1")).status,
-      JSON.stringify((await sql("SELECT * FROM salaries")).body).includes("7"),
+      (await send("GET", "tables/salaries/documents/1?json_key=true")).status,
+      JSON.stringify((await sql("SELECT 'a salary' FROM salaries")).body).includes("a salary"),
       (await sql("SELECT pay_out()")).status,
       (await reql("r.table('salaries').update({pay: 7})('unchanged')")).body.result,
     ];
@@ -125,7 +125,7 @@ test("the HTTP port refuses the password of a database user with a factor", asyn
   expect((await tokenFor()).body.error.kind).toBe("SecondFactorRequired");
   expect(await Promise.all([await cookieFor(nextCode()), bearer((await tokenFor(recovery_codes[0])).body.access_token)].map(statusWith))).toEqual([200, 200]);
 
-  const [, recovery] = /'(.*)'/.exec(examples("console")[0]!.replace("NAME", "eve"))!;
+  const [, recovery] = /'(.*)'/.exec(examples("console")[0]!.replaceAll("NAME", "eve"))!;
   const file = `${own.directory}/password.txt`;
   writeFileSync(file, PASSWORD);
   const asEve = (...words: string[]) => execute(BINARY, [...words, "--user", "eve", ...connect], { env: { ...process.env, PHOTONDB_PASSWORD_FILE: file } });
