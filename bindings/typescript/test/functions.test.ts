@@ -93,3 +93,10 @@ test("GraphQL has the granted functions", async () => {
   expect(data.__schema.mutationType.fields).toContainEqual({ name: "open_bill" });
   expect(data.__schema.mutationType.fields).not.toContainEqual({ name: "charge" });
 });
+
+test("many calls that change the same rows all get their turn", async () => {
+  await define(server, `CREATE TABLE purses (id int PRIMARY KEY, n int); INSERT INTO purses VALUES (1, 0), (2, 0);
+    CREATE FUNCTION pay_both() RETURNS void LANGUAGE sql AS $$ UPDATE purses SET n = n + 1 WHERE id = 1; UPDATE purses SET n = n + 1 WHERE id = 2 $$`);
+  await Promise.all(Array.from({ length: 32 }, () => server.run(...Array<string>(8).fill("r.call('pay_both', [])"))));
+  expect(await server.run("r.table('purses')('n').coerceTo('array')")).toEqual([256, 256]);
+});

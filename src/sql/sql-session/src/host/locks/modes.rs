@@ -15,7 +15,7 @@ const VALIDATED: u16 = 1 << 11;
 const SHARED: u16 = 1;
 const EXCLUSIVE: u16 = 2;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(in crate::host) enum Target {
     Table(TableId),
     /// A row or a unique value, by its hash.

@@ -5,13 +5,13 @@
 //! during that wait, so it is never part of a deadlock.
 
 use std::any::Any;
+use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use hashbrown::HashSet;
 use parking_lot::Mutex;
 use photondb_base::{TableId, progress};
 use photondb_datum::Datum;
@@ -24,7 +24,7 @@ use photondb_sql_schema::table_error;
 use photondb_sql_value::{Error, Result};
 use photondb_table::{CommitLocks, Precedence, RowLock, TableError, Transaction};
 
-use super::{CANCEL_POLL, Lock, LockSet, LockTable, intention, modes, row_not_available};
+use super::{CANCEL_POLL, Lock, LockSet, LockTable, Target, intention, modes, row_not_available};
 use crate::errors::too_many;
 
 /// Maximum number of the locks of one commit, beyond those for its changes.
@@ -49,8 +49,10 @@ struct ValidatedLocks {
 
 #[derive(Default)]
 struct State {
-    /// What the current attempt has asked for.
-    wanted: HashSet<Lock>,
+    /// The modes that the current attempt has asked for. All writers take their locks in this order.
+    wanted: BTreeMap<Target, u16>,
+    /// The first of the targets for which any attempt has waited.
+    first_contended: Option<Target>,
     /// Until then, an earlier leader may have granted one of them.
     not_before: Option<Instant>,
     obstacle: Option<Obstacle>,
@@ -93,7 +95,9 @@ impl ValidatedWriter {
         let count_max = LOCKS_MAX + 4 * fork.changes();
         let locks = self.locks_of(fork)?;
         let mut state = locks.state.lock();
-        state.wanted.extend(wanted);
+        for lock in wanted {
+            *state.wanted.entry(lock.target).or_default() |= lock.modes;
+        }
         if state.wanted.len() > count_max { Err(too_many("locks", LOCKS_MAX)) } else { Ok(()) }
     }
 
@@ -156,6 +160,15 @@ pub(crate) fn lock_row_for_timer(
 }
 
 impl ValidatedLocks {
+    /// Whether the lock for which it has waited stays with it until the next commit. If writers of the same two rows kept
+    /// either, each would fail at the lock that another one has just got, and pass its own on, forever.
+    fn may_keep(&self, obstacle: Obstacle) -> bool {
+        let Obstacle::Lock(Lock { target, .. }) = obstacle else { return true };
+        let first = &mut self.state.lock().first_contended;
+        *first = Some(first.map_or(target, |first| first.min(target)));
+        *first == Some(target)
+    }
+
     /// Blocks the thread until `is_over` holds.
     fn block_until(&self, mut is_over: impl FnMut() -> bool) -> Result<(), TableError> {
         let began = Instant::now();
@@ -179,9 +192,10 @@ impl CommitLocks for ValidatedLocks {
 
     fn try_take(&self) -> bool {
         let state = &mut *self.state.lock();
+        let mut wanted = state.wanted.iter().map(|(&target, &modes)| Lock { target, modes });
         state.obstacle = match state.not_before {
             Some(time) if Instant::now() < time => Some(Obstacle::Delay(time)),
-            _ => state.wanted.iter().copied().find(|lock| !self.held.try_take(*lock)).map(Obstacle::Lock),
+            _ => wanted.find(|lock| !self.held.try_take(*lock)).map(Obstacle::Lock),
         };
         if state.obstacle.is_some() {
             self.release();
@@ -205,7 +219,7 @@ impl CommitLocks for ValidatedLocks {
                 })?;
             }
         }
-        if precedence == Precedence::Never {
+        if precedence == Precedence::Never || !self.may_keep(obstacle) {
             self.release();
         }
         Ok(())
