@@ -78,16 +78,21 @@ function queryOf(values: Record<string, string | number | boolean | undefined>):
   return String(new URLSearchParams(given.map(([name, value]) => [name, String(value)])));
 }
 
+function idOf(file: Pick<StoredFile, "id"> | null): string {
+  if (typeof file?.id !== "string") throw misuse("Expected a file, as a column of files has it. The column of this row may be empty.");
+  return file.id;
+}
+
 export function createFiles(context: FilesContext): Files {
   const urlOf = createUrls(context);
   return {
     upload: (content, options = {}) => upload(context, content, options),
-    async url({ id }, { thumbnail, download } = {}) {
-      const [url, query] = [await urlOf(id), queryOf({ thumbnail, download })];
+    async url(file, { thumbnail, download } = {}) {
+      const [url, query] = [await urlOf(idOf(file)), queryOf({ thumbnail, download })];
       return query ? `${url}${url.includes("?") ? "&" : "?"}${query}` : url;
     },
-    async download({ id }, { thumbnail, signal } = {}) {
-      const path = `files/${encodeURIComponent(id)}?${queryOf({ thumbnail })}`;
+    async download(file, { thumbnail, signal } = {}) {
+      const path = `files/${encodeURIComponent(idOf(file))}?${queryOf({ thumbnail })}`;
       return (await senderOf(context)(path, { method: "GET", signal })).content;
     },
   };

@@ -99,6 +99,26 @@ test("a page follows the attempts of its team's requests", async () => {
   await eventually(() => waiting.state.data).toEqual([]);
 });
 
+test("webhooks that change one row all count, and their limits and types are told", async () => {
+  const server = await (await newServer()).start();
+  await define(server, `CREATE TABLE totals (id int PRIMARY KEY, n int); INSERT INTO totals VALUES (1, 0);
+    CREATE FUNCTION tally(body bytea, headers jsonb) RETURNS void LANGUAGE sql SECURITY DEFINER AS $$ UPDATE totals SET n = n + 1 WHERE id = 1 $$;
+    CREATE FUNCTION parsed(body jsonb, headers jsonb) RETURNS jsonb LANGUAGE sql AS $$ SELECT body $$;
+    GRANT EXECUTE ON FUNCTION tally TO PUBLIC; GRANT EXECUTE ON FUNCTION parsed TO PUBLIC`);
+  const { key } = await server.request("POST", "auth/keys", { user: "app", scope: "read_write" });
+  const post = (name: string, body = "{}") => routesOf(server).send("POST", `databases/test/hooks/${name}?key=${key}`, body);
+
+  const send = async () => {
+    for (let count = 0; count < 15; count++) expect((await post("tally")).status).toBe(200);
+  };
+  await Promise.all(Array.from({ length: 16 }, send));
+  expect(await server.run("r.table('totals').get(1)('n')")).toBe(240);
+
+  expect((await post("tally", "\u00ff".repeat(349_525))).status).toBe(200);
+  expect(await post("tally", "x".repeat(699_051))).toMatchObject({ status: 413, body: { error: { message: expect.stringContaining("699050") } } });
+  expect((await post("parsed")).body.error.message).toContain("must be bytea");
+});
+
 test("a function gets no credential of its caller, and hmac agrees with Node's", async () => {
   const server = await (await newServer()).start();
   await define(server, `CREATE FUNCTION echo(body bytea, headers jsonb) RETURNS jsonb LANGUAGE sql

@@ -539,3 +539,8 @@ describe("in a replica", () => {
     expect(await posts.get("contested").run()).toMatchObject({ doc: { name: "a.txt", size: 3, sha256: hashOf(Buffer.from("new")) } });
   });
 });
+
+test("an empty column is no file", async () => {
+  const { url, download } = clientOf(server).files;
+  for (const call of [url, download]) expect((await failureOf(call(null as never))).message).toContain("Expected a file");
+});

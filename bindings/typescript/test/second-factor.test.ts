@@ -91,6 +91,14 @@ test.each(["insert", "delete"])("an offline %s waits for the code after a new lo
   expect([await local.sync.rejected(), await server.run(`r.table('notes').get('${id}').eq(null)`)]).toEqual([[], id === "delete"]);
 });
 
+test("a team decides whether it needs a code, and no key has one", async () => {
+  const { r, uid } = await accountWithFactor(server, "eli@example.com");
+  await server.run(`r.table('teams').insert(r.expr([true, false]).map(it => ({id: it, strict: it, members: ['${uid}']})))`, "r.table('plans').insert([{team: true}, {team: false}])");
+  const unraised = await logIn(server, "eli@example.com");
+  expect([await r.table("plans").count().run(), await unraised.table("plans").pluck("team").run()]).toEqual([2, [{ team: false }]]);
+  await expect(server.request("POST", "auth/keys", { user: "app", scope: "readonly", auth: { uid, second_factor: true } })).rejects.toThrow("only a code sets");
+});
+
 test("an erased account leaves no factor", async () => {
   const { r, uid } = await accountWithFactor(server, "di@example.com");
   expect((await r.auth.renewRecoveryCodes()).recovery_codes).toHaveLength(10);
@@ -128,9 +136,12 @@ test("the HTTP port refuses the password of a database user with a factor", asyn
   const [, recovery] = /'(.*)'/.exec(examples("console")[0]!.replaceAll("NAME", "eve"))!;
   const file = `${own.directory}/password.txt`;
   writeFileSync(file, PASSWORD);
-  const asEve = (...words: string[]) => execute(BINARY, [...words, "--user", "eve", ...connect], { env: { ...process.env, PHOTONDB_PASSWORD_FILE: file } });
-  await asEve("query", recovery!);
+  const asAdmin = (...words: string[]) => execute(BINARY, [...words, ...connect], { env: { ...process.env, PHOTONDB_PASSWORD_FILE: file } });
+  await asAdmin("query", recovery!);
   expect(await statusWith(basic("eve"))).toBe(200);
+
+  await admin.send("POST", "auth/accounts", { email: "ann@example.com", email_verified: true, password: PASSWORD });
+  expect((await asAdmin("account", "list", "-o", "csv")).stdout).toContain(",ann@example.com,password,");
 
   await eve.send("POST", "auth/me/second-factor/verify", { code: appOf((await eve.send("POST", "auth/me/second-factor", { password: PASSWORD })).body.uri)() });
   for (const query of [`${users}.get('eve').delete()`, createEve]) await admin.reql(query);

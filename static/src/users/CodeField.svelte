@@ -5,6 +5,7 @@
 
 <label class="field">
   <span>Code</span>
-  <input class="input" name="code" bind:value={code} {required} autocomplete="one-time-code" autocapitalize="none" spellcheck="false" {@attach (input) => input.focus()} />
+  <!-- svelte-ignore a11y_autofocus -->
+  <input class="input" name="code" bind:value={code} {required} autocomplete="one-time-code" autocapitalize="none" spellcheck="false" autofocus {@attach (input) => input.focus()} />
   <small>{hint}</small>
 </label>

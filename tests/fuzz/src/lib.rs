@@ -54,12 +54,14 @@ mod sql_value;
 mod storage_definition;
 mod sync;
 mod text_search;
+mod timers;
 mod token;
 mod tree;
 mod tree_messages;
 mod tree_request;
 mod tree_rules;
 mod tree_socket;
+mod upload_metadata;
 mod wire;
 
 use std::hint::black_box;
@@ -80,7 +82,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 38] = [
+pub const TARGETS: [Target; 40] = [
     Target { name: "accounts", check: accounts::check, input_bytes_max: 2048 },
     Target { name: "archive", check: archive::check, input_bytes_max: 8192 },
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
@@ -112,12 +114,14 @@ pub const TARGETS: [Target; 38] = [
     Target { name: "sync", check: sync::check, input_bytes_max: 1024 },
     Target { name: "builtins", check: builtins::check, input_bytes_max: 256 },
     Target { name: "text_search", check: text_search::check, input_bytes_max: 1024 },
+    Target { name: "timers", check: timers::check, input_bytes_max: 256 },
     Target { name: "token", check: token::check, input_bytes_max: 2048 },
     Target { name: "tree", check: tree::check, input_bytes_max: 2048 },
     Target { name: "tree_messages", check: tree_messages::check, input_bytes_max: 512 },
     Target { name: "tree_request", check: tree_request::check, input_bytes_max: 1024 },
     Target { name: "tree_rules", check: tree_rules::check, input_bytes_max: 2048 },
     Target { name: "tree_socket", check: tree_socket::check, input_bytes_max: 2048 },
+    Target { name: "upload_metadata", check: upload_metadata::check, input_bytes_max: 128 },
     Target { name: "wire", check: wire::check, input_bytes_max: 4096 },
 ];
 

@@ -4,8 +4,17 @@ use axum::http::header::{AUTHORIZATION, HOST};
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderValue, Version};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 
 use crate::WebError;
+
+/// The keys of tus's header `Upload-Metadata` that have a value. That is `None` unless it is UTF-8 in Base64.
+pub fn upload_metadata(header: &str) -> impl Iterator<Item = (&str, Option<String>)> {
+    let decode = |value| String::from_utf8(STANDARD.decode(value).ok()?).ok();
+    let pairs = header.split(',').filter_map(|pair| pair.trim().split_once(' '));
+    pairs.map(move |(key, value)| (key, decode(value)))
+}
 
 /// Returns a header as text.
 pub fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 pub use body::{discard_body, for_each_part, read_body};
 pub use forwarded_for::{forwarded_client, is_forwarded};
-pub use headers::{bearer, called, check_host, text};
+pub use headers::{bearer, called, check_host, text, upload_metadata};
 pub use origin::{is_listed_origin, is_local_name, is_loopback_name};
 pub use range::Selection;
 

@@ -117,7 +117,7 @@ impl Caller {
                 if !suffices(shared, &identity, None).await? {
                     return Err(HttpError::second_factor_required(
                         "This user has a second factor, so its password alone does not open the HTTP port. Send an API \
-                         key, or a token from POST /v1/api/auth/login with `code`.",
+                         key, or a token from POST /v1/api/auth/login with `code`. Commands take these with --token-file.",
                     ));
                 }
             }

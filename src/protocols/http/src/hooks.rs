@@ -4,6 +4,7 @@
 //! a `call` with the rights of the request's login, usually those of a visitor.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Bytes;
 use axum::extract::{FromRequestParts, Request, State};
@@ -11,8 +12,9 @@ use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, COOKIE};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue};
 use axum::response::{IntoResponse, Response};
+use backon::{ExponentialBuilder, Retryable};
 use photondb_datum::{Datum, json, pseudo};
-use photondb_reql::{Ast, ReqlError, TermType};
+use photondb_reql::{Ast, Reason, ReqlError, TermType};
 use photondb_server::protocol::{ClientQuery, QueryAnswer};
 use serde::Deserialize;
 
@@ -21,6 +23,14 @@ use crate::caller::{CSRF_HEADER, Caller};
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::extract::{PathParameters, QueryParameters};
+
+/// Other writers never wait for a visitor, so calls that change the same row can keep undoing each other. Many senders do not
+/// repeat a request, and most wait for ten seconds.
+const PAUSES_AFTER_CONFLICTS: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(Duration::from_millis(10))
+    .with_max_delay(Duration::from_millis(500))
+    .with_max_times(12)
+    .with_jitter();
 
 /// Other parameters are ignored, because senders add their own.
 #[derive(Deserialize)]
@@ -49,11 +59,19 @@ pub(crate) async fn receive(
 
     let session = caller.session(&shared);
     let limits = session.restricted_limits();
-    let content = body::read_within(&headers, content, limits.map(|limits| limits.request_bytes_max)).await?;
-    let encode = move || call(format!("{database}.{function}"), content, &headers);
-    let query = shared.context.on_worker(session.principal(), limits, encode).await??;
 
-    let result = match session.run(query).await?.answer {
+    // The call has the body in Base64, and must fit into a request together with the headers.
+    let bytes_max = limits.map(|limits| limits.request_bytes_max / 3 * 2);
+    let content = body::read_within(&headers, content, bytes_max).await?;
+
+    let attempt = || async {
+        let (name, content, headers) = (format!("{database}.{function}"), content.clone(), headers.clone());
+        let encode = move || call(name, content, &headers);
+        session.run(shared.context.on_worker(session.principal(), limits, encode).await??).await
+    };
+    let repeated = attempt.retry(PAUSES_AFTER_CONFLICTS).when(|error| error.reason == Reason::Conflict);
+
+    let result = match repeated.await?.answer {
         QueryAnswer::Atom(result) => result,
         QueryAnswer::Rows(..) | QueryAnswer::Feed(_) => {
             return Err(ReqlError::internal("A call has no value.").into());

@@ -36,6 +36,8 @@ pub const REJECTION_BYTES_MAX: usize = 1000;
 pub const DOUBT_MS: u64 = DAY_MS;
 /// How often it must have failed by then.
 pub const DOUBT_ATTEMPTS_MIN: u64 = 100;
+/// How long a refused mutation waits for the code of a second factor. The user may never mean to enter one.
+pub const CODE_WAIT_MS: u64 = 120_000;
 /// Maximum number of such mutations that a server remembers.
 pub const DOUBTS_MAX: usize = 10_000;
 /// A failed mutation that has waited this long for the processor or the disk gets a second attempt.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use photondb_reql::{Constraint, ErrorKind, Reason, ReqlError};
 
-use crate::limits::{DOUBT_ATTEMPTS_MIN, DOUBT_MS, DOUBTS_MAX, STALL_MIN};
+use crate::limits::{CODE_WAIT_MS, DOUBT_ATTEMPTS_MIN, DOUBT_MS, DOUBTS_MAX, STALL_MIN};
 use crate::mutation::{Rejection, RejectionKind};
 use crate::receipt::Receipt;
 
@@ -121,6 +121,18 @@ impl Doubts {
 
     /// Counts a doubtful failure. Returns whether the mutation has held up its outbox for long enough.
     pub fn gives_up(&mut self, mutation: Receipt, now_ms: u64) -> bool {
+        let doubt = self.count(mutation, now_ms);
+
+        // Time alone proves nothing, because the device may have been offline between two short troubles.
+        doubt.attempts >= DOUBT_ATTEMPTS_MIN && now_ms.saturating_sub(doubt.first_ms) >= DOUBT_MS
+    }
+
+    /// Counts a refusal that the code of a second factor may end. Returns whether the user may still be typing one.
+    pub fn waits_for_code(&mut self, mutation: Receipt, now_ms: u64) -> bool {
+        now_ms.saturating_sub(self.count(mutation, now_ms).first_ms) < CODE_WAIT_MS
+    }
+
+    fn count(&mut self, mutation: Receipt, now_ms: u64) -> &Doubt {
         if self.0.len() >= DOUBTS_MAX && !self.0.contains_key(&mutation) {
             let oldest_ms = self.0.values().map(|doubt| doubt.last_ms).min();
             self.0.retain(|_, doubt| Some(doubt.last_ms) != oldest_ms);
@@ -130,9 +142,7 @@ impl Doubts {
             self.0.entry(mutation).or_insert(Doubt { first_ms: now_ms, last_ms: now_ms, attempts: 0 });
         doubt.last_ms = now_ms;
         doubt.attempts += 1;
-
-        // Time alone proves nothing, because the device may have been offline between two short troubles.
-        doubt.attempts >= DOUBT_ATTEMPTS_MIN && now_ms.saturating_sub(doubt.first_ms) >= DOUBT_MS
+        doubt
     }
 }
 
@@ -156,6 +166,13 @@ mod tests {
         assert_eq!(first_rejection(Reason::Missing(Entity::Index), DOUBT_MS), Some(DOUBT_ATTEMPTS_MIN));
         assert_eq!(first_rejection(Reason::Overloaded, DOUBT_MS), None);
         assert_eq!(first_rejection(Reason::OutOfMemory, 1), Some(1));
+    }
+
+    #[test]
+    fn a_write_waits_two_minutes_for_a_code() {
+        let mut doubts = Doubts::default();
+        let waits = [5, 120_004, 120_005].map(|now_ms| doubts.waits_for_code(Receipt::of("ann", 1), now_ms));
+        assert_eq!(waits, [true, true, false]);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::sync::Weak;
 
 use bytes::Bytes;
+use photondb_accounts::{SECOND_FACTOR, SECOND_FACTOR_AT};
 use photondb_base::Cancel;
 use photondb_catalog::{
     APP, AUTH_DATABASE, CredentialLimits, KeyScope, Principal, Role, SYSTEM_DATABASE, State,
@@ -193,6 +194,11 @@ impl NewKey {
             || auth.get("uid").as_ref().and_then(Datum::as_str).is_none_or(str::is_empty)
         {
             return invalid("`auth` must be an object whose `uid` is a string that is not empty.".to_owned());
+        }
+        if let Some(name) =
+            [SECOND_FACTOR, SECOND_FACTOR_AT].into_iter().find(|name| auth.get(name).is_some())
+        {
+            return invalid(format!("`auth` cannot have `{name}`, which only a code sets."));
         }
         if auth.packed_bytes() > AUTH_BYTES_MAX {
             return invalid(format!("`auth` is larger than {AUTH_BYTES_MAX} bytes."));

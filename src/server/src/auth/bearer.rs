@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
+use photondb_accounts::{SECOND_FACTOR, SECOND_FACTOR_AT};
 use photondb_catalog::{ADMIN, APP, CredentialLimits, KeyScope, Role, State};
 use photondb_datum::{Datum, Text};
 use photondb_reql::ReqlError;
@@ -269,8 +270,14 @@ async fn key_claim(context: &Context, id: &str, text: Option<&str>) -> Result<Cl
     }
     let visitor = || (user.as_str() == APP).then(|| Datum::object([("uid", Datum::Null)]));
     let auth = auth.or_else(visitor).map(|auth| match auth {
-        Datum::Object(auth) if !auth.contains_key("provider") => {
-            Datum::Object(auth.with("provider".into(), "key".into()))
+        Datum::Object(auth) => {
+            // A key of an earlier release may have fields of these names.
+            let auth = auth.without(SECOND_FACTOR).without(SECOND_FACTOR_AT);
+            Datum::Object(if auth.contains_key("provider") {
+                auth
+            } else {
+                auth.with("provider".into(), "key".into())
+            })
         }
         auth => auth,
     });

@@ -231,7 +231,7 @@ impl Runner {
         // After a login, the replica sends its outbox while the user is still typing the code.
         if self.awaits_code()
             && Verdict::of(&error) == Verdict::Lasting(RejectionKind::Denied)
-            && !doubts.gives_up(self.receipt(mutation.id), now_ms())
+            && doubts.waits_for_code(self.receipt(mutation.id), now_ms())
         {
             let message = "A write waits for a code of the second factor.";
             return Err(ReqlError::op_failed(message).because(Reason::Conflict));

@@ -1,5 +1,7 @@
 //! Servers that fill a small file system, and leave that state by deleting.
 
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -123,4 +125,40 @@ fn deletions_free_the_disks_of_a_cluster() {
     eventually("documents are deleted", || ask(connection, "r.table('t').filter({odd: 1}).delete()").is_ok());
     assert!(count(connection, "t") < stored * 2 / 3);
     eventually("writes continue", || insert(connection, "t").is_ok());
+}
+
+/// Uploads a file, and returns the status.
+fn upload(server: &Server, bytes: usize) -> u16 {
+    let mut stream = TcpStream::connect(("127.0.0.1", server.http_port().expect("a port"))).expect("HTTP");
+    let head = "POST /api/files?name=a.bin HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue";
+    write!(stream, "{head}\r\nContent-Length: {bytes}\r\n\r\n").expect("the head is sent");
+
+    let mut start = [0; "HTTP/1.1 100 Continue\r\n\r\n".len()];
+    stream.read_exact(&mut start).expect("an answer");
+    if start.starts_with(b"HTTP/1.1 100") {
+        stream.write_all(&vec![7; bytes]).expect("the body is sent");
+        stream.read_exact(&mut start).expect("an answer");
+    }
+    String::from_utf8_lossy(&start[9..12]).parse().expect("a status")
+}
+
+#[test]
+#[ignore = "needs user namespaces"]
+fn uploads_leave_room_for_other_writes() {
+    let volumes = Volumes::mount(&["data"], SIZE_MB).expect("user namespaces");
+    let arguments = SMALL_CACHE.map(str::to_owned).into();
+    let options = ServerOptions { arguments, http: true, ..ServerOptions::default() };
+    let server = Server::start_with(&volumes.folder.join("data"), &options).expect("a server");
+    let connection = &mut server.connect().expect("a connection");
+    run(connection, "r.tableCreate('posts', {columns: [{name: 'cover', type: 'file'}]})");
+    assert_eq!(upload(&server, (SIZE_MB << 20) as usize), 507);
+
+    let statuses = (0..4 * SIZE_MB).map(|_| upload(&server, 250_000));
+    let (stored, refusal) = statuses.enumerate().find(|(_, status)| *status != 201).expect("it gets full");
+    assert!(stored > 10 && refusal == 507, "{refusal} after {stored} files");
+
+    let files = run(connection, "r.db('photondb_files').table('files').hasFields('sha256').count()");
+    let parts = run(connection, "r.db('photondb_files').table('parts').count()");
+    assert_eq!([files, parts], [stored, stored]);
+    assert_eq!(run(connection, "r.table('posts').insert(r.range(100).map(n => ({n: n})))('inserted')"), 100);
 }

@@ -59,10 +59,15 @@ impl OutputArguments {
 
     /// Prints rows with the given columns.
     pub fn list(&self, columns: &[&str], rows: impl IntoIterator<Item = Datum>) -> Result<(), CommandError> {
-        let columns = columns.iter().map(|name| (*name).to_owned()).collect();
-        let mut writer = RowWriter::new(io::stdout().lock(), self.format()).with_columns(columns);
+        let names = columns.iter().map(|name| (*name).to_owned()).collect();
+        let mut writer = RowWriter::new(io::stdout().lock(), self.format()).with_columns(names);
+
+        // Like a table, CSV has only these columns. Its writer refuses to drop a field.
+        let is_narrowed = self.format() == OutputFormat::Csv && !columns.is_empty();
+        let narrow =
+            |row: &Datum| Datum::object(columns.iter().filter_map(|name| Some((*name, row.get(name)?))));
         for row in rows {
-            writer.push(row)?;
+            writer.push(if is_narrowed { narrow(&row) } else { row })?;
         }
         writer.finish()
     }

@@ -32,12 +32,14 @@ impl FromRequestParts<Arc<Shared>> for FactorOwner {
         let caller = Caller::from_request_parts(parts, shared).await?;
 
         // All requests with the same password share a session, so a code would raise that of anyone who knows it.
-        let has_own_session = caller.identity.session().is_some() && bearer(&parts.headers).is_some();
+        let has_own_session = caller.identity.session().is_some()
+            && caller.principal().limits().is_some()
+            && bearer(&parts.headers).is_some();
         let is_trusted_user =
             caller.identity.is_password() && !shared.metadata().is_restricted(&caller.principal());
         if !has_own_session && !is_trusted_user {
             return Err(HttpError::forbidden(
-                "This needs an access token that this server has issued to an account, sent as Bearer, or the login of \
+                "This needs an access token that this server has issued to an account, sent as Bearer, or the password or the cookie of \
                  a database user who is not restricted.",
             ));
         }

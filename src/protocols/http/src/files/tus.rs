@@ -7,12 +7,10 @@ use axum::extract::{Request, State};
 use axum::http::header::{CACHE_CONTROL, LOCATION};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use http_body::Body as _;
 use photondb_server::files::{FILE_BYTES_MAX, FileError, FileRequest, Upload};
 use photondb_server::protocol::ClientSession;
-use photondb_web::text;
+use photondb_web::{text, upload_metadata};
 
 use super::PATH;
 use super::upload::{Description, Extent, admit, receive};
@@ -151,10 +149,9 @@ fn number(headers: &HeaderMap, name: &HeaderName) -> Result<u64, HttpError> {
     number.ok_or_else(|| HttpError::bad_request(format!("Expected a number of bytes in the header {name}.")))
 }
 
-/// Reads the pairs of a key and a value in Base64. Clients differ in their keys, and add further ones.
+/// Clients differ in their keys, and add further ones.
 fn with_metadata(mut description: Description, headers: &HeaderMap) -> Result<Description, HttpError> {
-    for pair in text(headers, METADATA.as_str()).unwrap_or_default().split(',') {
-        let Some((key, value)) = pair.trim().split_once(' ') else { continue };
+    for (key, value) in upload_metadata(text(headers, METADATA.as_str()).unwrap_or_default()) {
         let field = match key {
             "filename" | "name" => &mut description.name,
             "filetype" | "type" => &mut description.media_type,
@@ -163,7 +160,6 @@ fn with_metadata(mut description: Description, headers: &HeaderMap) -> Result<De
             "column" => &mut description.column,
             _ => continue,
         };
-        let value = STANDARD.decode(value).ok().and_then(|bytes| String::from_utf8(bytes).ok());
         let invalid = || HttpError::bad_request(format!("Expected UTF-8 in Base64 as the metadata `{key}`."));
         *field = Some(value.ok_or_else(invalid)?);
     }

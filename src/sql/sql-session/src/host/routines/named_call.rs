@@ -144,6 +144,12 @@ impl StatementEnvironment {
     /// A value as documents have it, or in the text form of its type.
     fn argument(&self, (input, given): &Binding<'_>) -> Result<Typed> {
         let ty = input.ty.value_type(stored::infer_type(given).unwrap_or(Type::new(Kind::Text)));
+        if matches!(given, Datum::Binary(_)) && !ty.is(Kind::Bytea) {
+            let message =
+                format!("the argument \"{}\" is binary data, so its type must be bytea", input.name);
+            return Err(Error::new(SqlState::DATATYPE_MISMATCH, message));
+        }
+
         let value: Value = match (stored::from_datum(given, ty), given.as_str()) {
             (Some(value), _) => value,
             (None, Some(text)) => parse_text(text, ty, self)?,
