@@ -131,7 +131,8 @@ test("the HTTP port refuses the password of a database user with a factor", asyn
   const { recovery_codes } = (await eve.send("POST", "auth/me/second-factor/verify", { code: nextCode() })).body;
   expect(await Promise.all([...earlier, await cookieFor(), await cookieFor("0")].map(statusWith))).toEqual([403, 401, 401, 401, 401]);
   expect((await tokenFor()).body.error.kind).toBe("SecondFactorRequired");
-  expect(await Promise.all([await cookieFor(nextCode()), bearer((await tokenFor(recovery_codes[0])).body.access_token)].map(statusWith))).toEqual([200, 200]);
+  const oldAndNew = { Cookie: `${(earlier[1] as { Cookie: string }).Cookie}; ${(await cookieFor(nextCode())).Cookie}` };
+  expect(await Promise.all([oldAndNew, bearer((await tokenFor(recovery_codes[0])).body.access_token)].map(statusWith))).toEqual([200, 200]);
 
   const [, recovery] = /'(.*)'/.exec(examples("console")[0]!.replaceAll("NAME", "eve"))!;
   const file = `${own.directory}/password.txt`;

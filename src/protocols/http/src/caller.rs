@@ -21,6 +21,7 @@ use crate::error::HttpError;
 use crate::idempotency_header::{idempotency_key, with_key};
 use crate::origin::{check_name, check_origin};
 use crate::route_access;
+use crate::sessions::has_all_factors;
 use crate::transaction_header::RequestTransaction;
 
 /// The header with the CSRF token of a session.
@@ -114,7 +115,7 @@ impl Caller {
             };
             if identity.is_password() {
                 check_sender(parts, shared)?;
-                if !suffices(shared, &identity, None).await? {
+                if !has_all_factors(&shared.context, &identity, None).await? {
                     return Err(HttpError::second_factor_required(
                         "This user has a second factor, so its password alone does not open the HTTP port. Send an API \
                          key, or a token from POST /v1/api/auth/login with `code`. Commands take these with --token-file.",
@@ -124,9 +125,7 @@ impl Caller {
             return Ok(caller(identity, None));
         }
         check_origin(parts, options)?;
-        if let Some(session) = sessions.find(&parts.headers).await
-            && suffices(shared, &session.identity, session.raise).await?
-        {
+        if let Some(session) = sessions.find(&parts.headers).await? {
             let is_harmless = matches!(parts.method, Method::GET | Method::HEAD);
             let token = text(&parts.headers, CSRF_HEADER).unwrap_or_default();
             if !is_harmless && !session.has_csrf(token) {
@@ -179,22 +178,13 @@ pub(crate) fn check_sender(parts: &Parts, shared: &Shared) -> Result<(), HttpErr
     check_name(parts, &shared.endpoint.options)
 }
 
-/// Whether the login of a database user has shown the second factor, if that user has one. While `admin` has no password,
-/// anybody could remove it.
-async fn suffices(shared: &Shared, identity: &Identity, raise: Option<Raise>) -> Result<bool, HttpError> {
-    if !Logins::required(&shared.metadata()) {
-        return Ok(true);
-    }
-    Ok(shared.context.accounts.accepts_login(identity.user(), raise).await?)
-}
-
 /// Follows the right password of a database user who begins a session.
 pub(crate) async fn check_code(
     shared: &Shared,
     identity: &Identity,
     code: Option<&str>,
 ) -> Result<Option<Raise>, HttpError> {
-    if code.is_none() && suffices(shared, identity, None).await? {
+    if code.is_none() && has_all_factors(&shared.context, identity, None).await? {
         return Ok(None);
     }
     Ok(shared.context.accounts.admit_user(identity.user(), code).await?)

@@ -81,7 +81,7 @@ pub(crate) async fn log_out(
 ) -> Result<Response, HttpError> {
     let (parts, _) = request.into_parts();
     check_origin(&parts, &shared.endpoint.options)?;
-    if shared.endpoint.sessions.find(&parts.headers).await.is_some() {
+    if shared.endpoint.sessions.find(&parts.headers).await?.is_some() {
         Caller::identify(&parts, &shared).await?;
         shared.endpoint.sessions.end(&parts.headers).await;
     }

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_accounts::Raise;
 use photondb_server::Context;
-use photondb_server::protocol::{Identity, ProtocolState};
+use photondb_server::protocol::{Identity, Logins, ProtocolState};
 use photondb_server::records::{RECORDS, RecordChange, RecordKind};
 use subtle::ConstantTimeEq;
 use tokio::time::sleep;
@@ -64,9 +64,12 @@ impl Entry {
         age(self.used_ms, now_ms) > SESSION_IDLE_MAX || age(self.began_ms, now_ms) > SESSION_AGE_MAX
     }
 
+    fn raise(&self) -> Option<Raise> {
+        self.factor.map(|factor| Raise { factor, at_ms: self.began_ms })
+    }
+
     fn session(&self, cookie: Cookie) -> Session {
-        let raise = self.factor.map(|factor| Raise { factor, at_ms: self.began_ms });
-        Session { identity: self.identity.clone(), cookie, raise }
+        Session { identity: self.identity.clone(), cookie, raise: self.raise() }
     }
 
     fn encode(&self) -> Bytes {
@@ -115,30 +118,30 @@ impl Sessions {
         Ok(Session { identity, cookie, raise })
     }
 
-    /// Returns the session of a request's cookie, unless its user was removed or has a new password.
-    pub(crate) async fn find(&self, headers: &HeaderMap) -> Option<Session> {
+    /// Returns the session of a request's cookie, unless its user was removed, or has a new password or second factor.
+    pub(crate) async fn find(&self, headers: &HeaderMap) -> Result<Option<Session>, HttpError> {
         let cookies = Cookie::all(headers);
         if cookies.is_empty() {
-            return None;
+            return Ok(None);
         }
         let context = &self.server.context;
         context.backend.catch_up_credentials().await;
         let now_ms = now_ms();
-        let is_valid = |entry: &Entry| !entry.is_over(now_ms) && context.logins.holds(&entry.identity);
-        for cookie in &cookies {
-            if let Some(entry) = self.local.lock().get_mut(&cookie.key()).filter(|entry| is_valid(entry)) {
-                entry.used_ms = now_ms;
-                return Some(entry.session(cookie.clone()));
-            }
+
+        let local = |cookie: &Cookie| Some((cookie.clone(), self.local.lock().get(&cookie.key())?.clone()));
+        let local = cookies.iter().filter_map(local).collect();
+        if let Some((cookie, entry)) = self.first_valid(local, now_ms).await? {
+            self.local.lock().entry(cookie.key()).and_modify(|entry| entry.used_ms = now_ms);
+            return Ok(Some(entry.session(cookie)));
         }
-        let valid = |stored: Vec<(Cookie, Entry)>| stored.into_iter().find(|(_, entry)| is_valid(entry));
-        let mut found = valid(self.stored(cookies.clone()).await);
+
+        let mut found = self.first_valid(self.stored(cookies.clone()).await, now_ms).await?;
         if found.is_none() {
             // The session may have just begun.
             context.backend.catch_up().await;
-            found = valid(self.stored(cookies).await);
+            found = self.first_valid(self.stored(cookies).await, now_ms).await?;
         }
-        let (cookie, entry) = found?;
+        let Some((cookie, entry)) = found else { return Ok(None) };
         if age(entry.used_ms, now_ms) > SESSION_USE_PERIOD {
             let change =
                 RecordChange::Update(cookie.key(), Entry { used_ms: now_ms, ..entry.clone() }.encode());
@@ -146,7 +149,25 @@ impl Sessions {
             // If this fails, the next request tries again.
             tokio::spawn(async move { store(&context, change).await });
         }
-        Some(entry.session(cookie))
+        Ok(Some(entry.session(cookie)))
+    }
+
+    /// A browser also sends the cookies of earlier logins at other ports.
+    async fn first_valid(
+        &self,
+        sessions: Vec<(Cookie, Entry)>,
+        now_ms: u64,
+    ) -> Result<Option<(Cookie, Entry)>, HttpError> {
+        let context = &self.server.context;
+        for (cookie, entry) in sessions {
+            if !entry.is_over(now_ms)
+                && context.logins.holds(&entry.identity)
+                && has_all_factors(context, &entry.identity, entry.raise()).await?
+            {
+                return Ok(Some((cookie, entry)));
+            }
+        }
+        Ok(None)
     }
 
     /// The sessions that the cluster has stored for some cookies.
@@ -192,6 +213,19 @@ impl Sessions {
         let now_ms = now_ms();
         self.local.lock().retain(|_, entry| !entry.is_over(now_ms));
     }
+}
+
+/// Whether the login of a database user has shown the second factor, if that user has one. While `admin` has no password,
+/// anybody could remove it.
+pub(crate) async fn has_all_factors(
+    context: &Context,
+    identity: &Identity,
+    raise: Option<Raise>,
+) -> Result<bool, HttpError> {
+    if context.catalog().is_some_and(|state| !Logins::required(&state)) {
+        return Ok(true);
+    }
+    Ok(context.accounts.accepts_login(identity.user(), raise).await?)
 }
 
 /// Returns false if there is no cluster, or its leader has not confirmed the change.
