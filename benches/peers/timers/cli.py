@@ -9,6 +9,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from rethinkdb import r
+
 from peers import server, tables, timers
 from peers.command import exit_status, new_parser, positive
 from peers.error import BenchmarkError
@@ -16,6 +18,8 @@ from peers.files.client import Client
 from peers.processor import processor_ns, resident_bytes, wait_until_idle
 
 BATCH_ROWS = 50_000
+# The server notices a new setting within a second.
+START_SECONDS = 2
 TOMORROW = "now() + interval '1 day'"
 # The last key is due last.
 MAKE_DUE = "UPDATE busy SET at = now() - interval '1 day' + id * interval '1 ms'"
@@ -33,6 +37,7 @@ $$"""
 class Running:
     process: int
     client: Client
+    driver_port: int
 
     def sql(self, text: str) -> None:
         self.client.post("sql", {"sql": text})
@@ -65,10 +70,10 @@ def main() -> int:
 
 @contextmanager
 def serving(binary: Path, folder: str) -> Iterator[Running]:
-    port = server.free_port()
-    command = [str(binary.absolute()), "serve", "--driver-port", "0", "--http-port", str(port)]
+    port, driver_port = server.free_ports(2)
+    command = [str(binary.absolute()), "serve", "--driver-port", str(driver_port), "--http-port", str(port)]
     with server.serving(command, Path(folder), port, "HTTP connections") as process:
-        yield Running(process, Client(port))
+        yield Running(process, Client(port), driver_port)
 
 
 def run(options: argparse.Namespace) -> None:
@@ -103,6 +108,7 @@ def report_due(running: Running, rows: int, runs: int) -> None:
     running.configure("busy", "{due: {field: 'at', call: 'again'}}")
     running.fill("busy", rows)
     by_key = min(rows, 3000)
+    connection = r.connect(server.HOST, running.driver_port)
 
     def call_all() -> None:
         running.configure("busy", "{timers_paused: false}")
@@ -111,7 +117,7 @@ def report_due(running: Running, rows: int, runs: int) -> None:
 
     def update_each() -> None:
         for key in range(by_key):
-            running.sql(f"UPDATE busy SET at = {TOMORROW} WHERE id = {key}")
+            r.table("busy").get(key).update({"at": r.now().add(86_400 + key)}).run(connection)
 
     turns = []
     for _ in range(runs):
@@ -130,6 +136,8 @@ def report_due(running: Running, rows: int, runs: int) -> None:
 
 def report_lone(running: Running, count: int) -> None:
     running.configure("lone", "{due: {field: 'at', call: 'note'}}")
+    time.sleep(START_SECONDS)
+
     for key in range(count):
         running.sql(f"INSERT INTO lone VALUES ({key}, now() + interval '{20 + key * 37 % 200} ms')")
         time.sleep(0.25)

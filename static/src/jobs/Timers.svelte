@@ -19,11 +19,11 @@
 
 <script lang="ts">
   import Message from "../components/Message.svelte";
-  import { formatSeconds, plural } from "../lib/format";
+  import { formatDate, formatSeconds, plural } from "../lib/format";
 
   let { info }: { info: TimersInfo } = $props();
 
-  const next = $derived(info.next_at ? `Next at ${new Date(info.next_at.epoch_time * 1000).toLocaleString()}` : "No later timer is set");
+  const next = $derived(info.next_at ? `Next at ${formatDate(new Date(info.next_at.epoch_time * 1000))}` : "No later timer is set");
   const outlook = $derived(info.deliver ? `${plural(info.waiting ?? 0, "row")} waiting` : next);
 </script>
 

@@ -7,7 +7,7 @@
   import { session } from "../lib/session.svelte";
 
   const TABS = [
-    { path: "#/jobs", label: "Running", table: "jobs", View: Running, about: "Running queries, open transactions, indexes and views that are being built, and shards that are being copied." },
+    { path: "#/jobs", label: "Running", table: "jobs", View: Running, about: "Running queries, open transactions, indexes and views that are being built, shards that are being copied, timers and deliveries." },
     { path: "#/jobs/slow", label: "Slow queries", table: "slow_queries", View: SlowQueries, about: "Queries of the last day that took 0.1 seconds or longer. Those that differ only in their values are counted together." },
     { path: "#/jobs/connections", label: "Connections", table: "connections", View: Connections, about: "The open connections of all protocols, at all servers. The clients of proxies are not listed." },
     { path: "#/jobs/replicas", label: "Replicas", table: "sync_clients", View: Replicas, about: "The connected applications that keep local copies of tables. The counts begin again with each connection." },
