@@ -17,6 +17,7 @@ use photondb_datum::{Datum, json, pseudo};
 use photondb_reql::{Ast, Reason, ReqlError, TermType};
 use photondb_server::protocol::{ClientQuery, QueryAnswer};
 use serde::Deserialize;
+use tokio::time::sleep;
 
 use crate::body;
 use crate::caller::{CSRF_HEADER, Caller};
@@ -69,7 +70,8 @@ pub(crate) async fn receive(
         let encode = move || call(name, content, &headers);
         session.run(shared.context.on_worker(session.principal(), limits, encode).await??).await
     };
-    let repeated = attempt.retry(PAUSES_AFTER_CONFLICTS).when(|error| error.reason == Reason::Conflict);
+    let repeated =
+        attempt.retry(PAUSES_AFTER_CONFLICTS).sleep(sleep).when(|error| error.reason == Reason::Conflict);
 
     let result = match repeated.await?.answer {
         QueryAnswer::Atom(result) => result,
