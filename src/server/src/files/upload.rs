@@ -224,11 +224,15 @@ impl FileAccess {
     }
 
     fn check_room(&self, bytes: u64) -> Result<()> {
+        // Earlier uploads take their place in the data file only at the next checkpoint. This is read first, so that a
+        // checkpoint in between makes them count twice instead of not at all.
+        let unwritten_bytes = self.database.sources.engine.statistics().dirty_bytes;
         let Some(disk) = self.database.sources.disk_room.as_ref().and_then(|measure| measure()) else {
             return Ok(());
         };
+
         let spared = (disk.total_bytes / 5).min(SPARED_DISK_BYTES_MAX);
-        if disk.available_bytes < spared + bytes { Err(FileError::NoRoom) } else { Ok(()) }
+        if disk.available_bytes < spared + unwritten_bytes + bytes { Err(FileError::NoRoom) } else { Ok(()) }
     }
 }
 
