@@ -245,7 +245,6 @@ spec:
             - {name: PHOTONDB_CANONICAL_ADDRESS, value: $(POD_NAME).photondb-servers.default.svc}
             - {name: PHOTONDB_JOIN, value: "kubernetes:photondb-servers"}
             - {name: PHOTONDB_CLUSTER_SECRET_FILE, value: /secrets/cluster/secret}
-            - {name: PHOTONDB_AUTO_REBALANCE, value: "true"}
           ports:
             - {name: driver, containerPort: 28015}
             - {name: http, containerPort: 8080}

@@ -1,12 +1,8 @@
 # Number of servers: 1, 3, 5 or 7.
 replicas: 3
-# Whether a new cluster makes shards partitions, and heals and balances their replicas by itself. The operator implies it.
+# Whether a new cluster heals, balances and splits its partitions by itself. The operator implies it.
 # An existing cluster has this setting in the table `rethinkdb.cluster_config`.
-automaticSharding: false
-# Whether the shards of each table are kept at similar sizes, and their replicas evenly on all servers.
-autoRebalance: true
-# Whether a table that is given several shards gets a Raft group for each, as with `partition: "key"`.
-partitionShards: false
+automaticSharding: true
 # Servers with this tag are preferred as the leader. Tag them in the table `rethinkdb.server_config`.
 leaderTag: ""
 # Servers wait this many times as long before they elect another leader, from 1 to 10.

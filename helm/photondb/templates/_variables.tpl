@@ -44,12 +44,8 @@
 {{- if not (contains "PHOTONDB_CLUSTER_SECRET" (toJson .Values.env)) }}
 - {name: PHOTONDB_CLUSTER_SECRET_FILE, value: /secrets/cluster/secret}
 {{- end }}
-- {name: PHOTONDB_AUTO_REBALANCE, value: "{{ .Values.autoRebalance }}"}
-{{- if or .Values.automaticSharding (.Values.operator).enabled }}
-- {name: PHOTONDB_AUTOMATIC_SHARDING, value: "true"}
-{{- end }}
-{{- if .Values.partitionShards }}
-- {name: PHOTONDB_PARTITION_SHARDS, value: "true"}
+{{- if not (or .Values.automaticSharding (.Values.operator).enabled) }}
+- {name: PHOTONDB_AUTOMATIC_SHARDING, value: "false"}
 {{- end }}
 {{- with .Values.leaderTag }}
 - {name: PHOTONDB_LEADER_TAG, value: {{ quote . }}}

@@ -508,8 +508,6 @@ spec:
             - {name: PHOTONDB_CANONICAL_ADDRESS, value: $(POD_NAME).photondb-placeholder-servers.placeholder-namespace.svc}
             - {name: PHOTONDB_JOIN, value: "kubernetes:photondb-placeholder-servers"}
             - {name: PHOTONDB_CLUSTER_SECRET_FILE, value: /secrets/cluster/secret}
-            - {name: PHOTONDB_AUTO_REBALANCE, value: "true"}
-            - {name: PHOTONDB_AUTOMATIC_SHARDING, value: "true"}
             - {name: PHOTONDB_TLS_CERT, value: /secrets/tls/tls.crt}
             - {name: PHOTONDB_TLS_KEY, value: /secrets/tls/tls.key}
           ports:

@@ -379,7 +379,7 @@ impl Saved {
                 ("replicas", Datum::array(shard.replicas.iter().map(name))),
             ])
         };
-        Ok(with_shards(table, Datum::array(stored.shards.iter().map(describe))))
+        Ok(with_shards(table, Datum::array(stored.for_each_shard(&stored.shards).iter().map(describe))))
     }
 
     /// Describes a table, and the one with its deleted rows if there is one.

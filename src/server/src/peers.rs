@@ -1,12 +1,13 @@
 //! The other servers of a cluster, as the system tables see them.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use photondb_base::{GroupId, IdentifierFormat, TableId};
 use photondb_catalog::{ClusterMember, Principal, ServerId, State, Table};
 use photondb_datum::Datum;
-use photondb_storage::Statistics;
+use photondb_storage::{Engine, Statistics};
 use photondb_system::ShardState;
 use uuid::Uuid;
 
@@ -147,6 +148,11 @@ pub trait Peers: Send + Sync {
         root
     }
 
+    /// The engines of these replicas.
+    fn group_engines(&self) -> Vec<Arc<dyn Engine>> {
+        Vec::new()
+    }
+
     /// Number of rows that this server's replicas of a partitioned table have scanned.
     fn rows_scanned(&self, _table: TableId) -> u64 {
         0
@@ -163,11 +169,6 @@ pub trait Peers: Send + Sync {
     /// The replicas that move, if this server leads.
     fn replica_moves(&self) -> Vec<ReplicaMoveJob> {
         Vec::new()
-    }
-
-    /// Whether tables with several shards are partitioned, unless their query says otherwise.
-    fn partitions_shards(&self) -> bool {
-        false
     }
 
     /// Repairs the partitions of a table that have no quorum. Returns whether there are any, or the reason why not. May block.

@@ -97,7 +97,7 @@ export const clusterTest = folderTest.extend<{ cluster: [Server, Server, Server]
       for (const name of ["one", "two", "three"]) {
         const port = await freePort();
         // On a busy machine, the usual timeouts would change the leader at random.
-        const flags = ["--cluster-port", port, "--cluster-secret", SECRET, "--cluster-timeout-factor=3", "--automatic-sharding"];
+        const flags = ["--cluster-port", port, "--cluster-secret", SECRET, "--cluster-timeout-factor=3"];
         const server = await createServerIn(folder, name, flags);
         servers.push(server);
         await server.start(joining);

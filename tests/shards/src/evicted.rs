@@ -10,21 +10,15 @@ use parking_lot::Mutex;
 use photondb_datum::packed;
 use photondb_storage::stub::{STUB_RANGES, Stubbed, ranges_key, stub_of};
 use photondb_storage::{
-    Batch, Cursor, Direction, Engine, FetchCache, Health, KeyRange, LogPosition, LogRecords, Lookup,
-    MemoryEngine, Operation, Poison, ScrubReport, Snapshot, Statistics, StorageError, TreeId, WhenReached,
+    Batch, Cursor, Direction, Engine, Health, KeyRange, LogPosition, LogRecords, Lookup, MemoryEngine,
+    Operation, Poison, ScrubReport, Snapshot, Statistics, StorageError, TreeId, WhenReached,
 };
-use photondb_table::{Evaluator, answer_scan};
 
 /// How often a server has asked the replica.
 #[derive(Debug, Default)]
 pub struct Calls {
     /// For documents.
     pub fetches: AtomicU64,
-    /// For parts of scans.
-    pub scans: AtomicU64,
-    /// The scans, so that a test can repeat them with other bytes.
-    #[cfg(test)]
-    pub(crate) recorded_scans: Mutex<Vec<crate::hostile::RecordedScan>>,
 }
 
 pub(crate) struct EvictingEngine {
@@ -32,26 +26,18 @@ pub(crate) struct EvictingEngine {
     own: MemoryEngine,
     /// Has the documents. Locked while both engines change.
     replica: Mutex<MemoryEngine>,
-    cache: Option<Arc<FetchCache>>,
-    evaluator: Arc<dyn Evaluator>,
     calls: Arc<Calls>,
 }
 
 struct EvictedSnapshot {
     own: Arc<dyn Snapshot>,
     replica: Arc<dyn Snapshot>,
-    cache: Option<Arc<FetchCache>>,
-    evaluator: Arc<dyn Evaluator>,
     calls: Arc<Calls>,
 }
 
 impl EvictingEngine {
-    pub(crate) fn new(
-        evaluator: Arc<dyn Evaluator>,
-        cache: Option<Arc<FetchCache>>,
-        calls: Arc<Calls>,
-    ) -> Self {
-        Self { own: MemoryEngine::new(), replica: Mutex::default(), cache, evaluator, calls }
+    pub(crate) fn new(calls: Arc<Calls>) -> Self {
+        Self { own: MemoryEngine::new(), replica: Mutex::default(), calls }
     }
 }
 
@@ -117,8 +103,6 @@ impl Engine for EvictingEngine {
         Arc::new(EvictedSnapshot {
             own: self.own.snapshot(),
             replica: replica.snapshot(),
-            cache: self.cache.clone(),
-            evaluator: Arc::clone(&self.evaluator),
             calls: Arc::clone(&self.calls),
         })
     }
@@ -186,23 +170,5 @@ impl Snapshot for EvictedSnapshot {
         let find =
             |(key, stub): &Stubbed| Ok(self.replica.get(tree, key)?.filter(|found| stub_of(found) == *stub));
         stubs.iter().map(find).collect()
-    }
-
-    fn fetch_cache(&self) -> Option<&FetchCache> {
-        self.cache.as_deref()
-    }
-
-    fn scan_elsewhere(&self, tree: TreeId, _key: &[u8], request: Vec<u8>) -> Option<Bytes> {
-        #[cfg(test)]
-        self.calls.recorded_scans.lock().push(crate::hostile::RecordedScan {
-            replica: Arc::clone(&self.replica),
-            evaluator: Arc::clone(&self.evaluator),
-            tree,
-            request: request.clone(),
-        });
-        // Every other answer has the keys that a replica sends when it is ahead.
-        let is_newer = self.calls.scans.fetch_add(1, Ordering::Relaxed).is_multiple_of(2);
-        answer_scan(self.replica.as_ref(), tree, self.evaluator.as_ref(), request.into(), is_newer)
-            .map(Bytes::from)
     }
 }

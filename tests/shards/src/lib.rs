@@ -1,7 +1,7 @@
 //! A database whose documents are on other servers, for the test suites.
 //!
 //! [`open_evicted`] behaves like a server of a cluster that holds no replica: it has only stubs, so it fetches every
-//! document and sends its scans away as bytes.
+//! document.
 //!
 //! Invariants: every query has the same result as on a server that has all documents.
 //!
@@ -11,39 +11,23 @@
 //! point other test suites at it.
 
 mod evicted;
-#[cfg(test)]
-mod hostile;
 
 use std::sync::Arc;
 
 use photondb::{Database, DatabaseOptions, OpenError};
 use photondb_server::database::open_engine;
-use photondb_storage::{DiskEngine, FetchCache, OpenOptions, ReservePolicy, SimulatedDisk};
+use photondb_storage::ReservePolicy;
 use photondb_table::{LocalShards, LocalShardsOptions};
 
 pub use evicted::Calls;
 use evicted::EvictingEngine;
 
-/// Opens a database that has only stubs of its documents, and caches none. Also returns how often it asks for them.
+/// Opens a database that has only stubs of its documents. Also returns how often it asks for them.
 pub fn open_evicted(options: &DatabaseOptions) -> Result<(Database, Arc<Calls>), OpenError> {
-    open_with_cache(options, None)
-}
-
-/// Opens a database that has only stubs, with the cache of a server whose `--cache-size` is `cache_bytes`.
-pub fn open_with_cache(
-    options: &DatabaseOptions,
-    cache_bytes: Option<u64>,
-) -> Result<(Database, Arc<Calls>), OpenError> {
-    let lender = |cache_bytes_max| {
-        let disk = Arc::new(SimulatedDisk::new());
-        DiskEngine::open(OpenOptions { cache_bytes_max, background: false, ..OpenOptions::new(disk) })
-    };
-    let cache =
-        cache_bytes.map(lender).transpose()?.map(|engine| Arc::new(FetchCache::new(Arc::new(engine))));
     let calls = Arc::new(Calls::default());
     let metadata = open_engine(options, ReservePolicy::Enforce)?;
     let database = Database::open_on(metadata, options, |_, evaluator, clock| {
-        let engine = Arc::new(EvictingEngine::new(Arc::clone(&evaluator), cache, Arc::clone(&calls)));
+        let engine = Arc::new(EvictingEngine::new(Arc::clone(&calls)));
         Arc::new(LocalShards::new(engine, evaluator, clock, LocalShardsOptions::default()))
     })?;
     Ok((database, calls))

@@ -4,8 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use photondb_base::TableId;
 use photondb_catalog::{Catalog, ServerId, State};
-use photondb_protocol::placement::ServerReport;
+use photondb_protocol::placement::{RangeCondition, ServerReport};
 use photondb_replica::Status;
 use photondb_storage::{Engine, Snapshot, StorageError};
 use photondb_table::LocalShards;
@@ -33,8 +34,6 @@ pub struct RootLeader {
     pub engine: Arc<dyn Engine>,
     /// Its tables.
     pub tables: Arc<LocalShards>,
-    /// Whether servers with the same tags should have equally many replicas.
-    pub balances: bool,
 }
 
 /// The server on which [`Groups`](crate::Groups) run.
@@ -60,6 +59,16 @@ pub trait Environment: Send + Sync {
     /// What a server has last told the root's leader about its disk and its replicas.
     fn server_report(&self, _server: ServerId) -> ServerReport {
         ServerReport::default()
+    }
+
+    /// Whether any table may have ranges of keys.
+    fn has_range_tables(&self) -> bool {
+        false
+    }
+
+    /// The tables that are not yet converted from ranges of keys.
+    fn range_tables(&self, _state: &State) -> Vec<(TableId, RangeCondition)> {
+        Vec::new()
     }
 
     /// The round-trip time to another member, if it is connected.

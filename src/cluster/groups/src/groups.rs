@@ -233,7 +233,9 @@ impl Groups {
     }
 
     fn follow_catalog(self: &Arc<Self>) {
-        while !(self.may_exist() && self.peers.load_directory().state.is_some()) {
+        // The director also converts the tables with ranges.
+        let is_needed = || self.may_exist() || self.peers.env.has_range_tables();
+        while !(is_needed() && self.peers.load_directory().state.is_some()) {
             if !self.peers.next_round() {
                 return;
             }

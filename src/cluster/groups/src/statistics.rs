@@ -1,9 +1,10 @@
 //! Adds the figures of the groups' engines to those of the root, so that they describe the whole server.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use photondb_base::{GroupId, TableId};
-use photondb_storage::Statistics;
+use photondb_storage::{Engine, Statistics};
 
 use crate::groups::Groups;
 
@@ -52,6 +53,11 @@ impl Groups {
             sum.cache_bytes_max = bytes;
         }
         sum
+    }
+
+    /// The engines with the data of this server's replicas.
+    pub fn engines(&self) -> Vec<Arc<dyn Engine>> {
+        self.host.all_hosted().iter().map(|hosted| Arc::clone(&hosted.store.disk)).collect()
     }
 
     /// Number of rows that this server's replicas have scanned in a table. A read by key is counted where it is asked for.

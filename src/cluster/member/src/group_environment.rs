@@ -8,10 +8,11 @@ use std::sync::{Arc, OnceLock, Weak, mpsc};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use photondb_base::TableId;
 use photondb_catalog::{ServerId, State};
 use photondb_groups::{Environment, LOG_CACHE_BYTES, Lane};
 use photondb_mesh::{MemberFiles, Mesh, Subject};
-use photondb_protocol::placement::ServerReport;
+use photondb_protocol::placement::{RangeCondition, ServerReport};
 use photondb_replica::{Replica, ReplicatedEngine, Role, Status};
 use photondb_seal::{KeyRing, private};
 use photondb_server::Workers;
@@ -153,6 +154,14 @@ impl Environment for GroupEnvironment {
 
     fn server_report(&self, server: ServerId) -> ServerReport {
         self.backend().map(|backend| backend.peers.server_report(server)).unwrap_or_default()
+    }
+
+    fn has_range_tables(&self) -> bool {
+        self.backend().is_some_and(|backend| backend.peers.placement.sharding.is_used())
+    }
+
+    fn range_tables(&self, state: &State) -> Vec<(TableId, RangeCondition)> {
+        self.backend().map(|backend| backend.peers.placement.range_tables(state)).unwrap_or_default()
     }
 
     fn round_trip(&self, server: ServerId) -> Option<Duration> {

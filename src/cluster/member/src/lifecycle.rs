@@ -120,7 +120,7 @@ impl<'a> RunningMember<'a> {
             engine,
             log,
             options,
-            shards,
+            founds_automatic,
             elections,
             started_ms,
             ..
@@ -152,9 +152,15 @@ impl<'a> RunningMember<'a> {
             ..serving.facts.clone()
         };
 
-        let placement = Placement::new(&sharding, shards.balances);
-        let partitions =
-            Partitions::start(settings.id, &directory, &mesh, &replica, shards, elections.timeout_factor);
+        let placement = Placement::new(&sharding);
+        let partitions = Partitions::start(
+            settings.id,
+            &directory,
+            &mesh,
+            &replica,
+            founds_automatic,
+            elections.timeout_factor,
+        );
         storage.groups = Some(Arc::clone(&partitions.groups));
         let minority = Minority::new(directory.clone(), &replica, &sharding, &partitions.groups);
         let peers = PeerMonitor::new(settings.clone(), &mesh, &replica, minority, placement, partitions);
@@ -276,7 +282,7 @@ impl<'a> RunningMember<'a> {
             ReplicatedEngine::new(Arc::clone(&self.replica), term).with_admission(Arc::clone(&leases) as _);
         let router = self.backend.peers.partitions.router(Some(term));
         let engine = engine.with_external_trees(Arc::clone(&router) as _);
-        let founds_automatic = self.backend.peers.partitions.options.founds_automatic;
+        let founds_automatic = self.backend.peers.partitions.founds_automatic;
         let (database, tables) = self
             .open(move |replica, options, process, own| {
                 let (database, tables) = open_term(&replica, engine, options, process, own, |tables| {

@@ -21,7 +21,6 @@ use crate::joining::{found_cluster, join};
 use crate::lifecycle::{RunningMember, Serving};
 use crate::minority::given_up_shards;
 use crate::options::{ClusterOptions, ElectionOptions, shared_credentials};
-use crate::partitions::ShardOptions;
 use crate::secret_rotation::SecretSource;
 use crate::upgrade::check_level;
 
@@ -43,7 +42,8 @@ pub struct Member {
     pub(crate) engine: Arc<dyn Engine>,
     pub(crate) log: Arc<dyn Engine>,
     pub(crate) options: DatabaseOptions,
-    pub(crate) shards: ShardOptions,
+    /// Whether the catalog of a new cluster gets automatic sharding.
+    pub(crate) founds_automatic: bool,
     pub(crate) elections: ElectionOptions,
     /// When the process has started, in milliseconds since 1970.
     pub(crate) started_ms: u64,
@@ -116,11 +116,7 @@ impl Member {
             engine,
             log,
             options: database.clone(),
-            shards: ShardOptions {
-                balances: options.auto_rebalance,
-                partitions: options.partition_shards,
-                founds_automatic: options.automatic_sharding,
-            },
+            founds_automatic: options.automatic_sharding,
             elections,
             started_ms: (SystemClock::default().now_seconds() * 1000.0) as u64,
         })

@@ -157,7 +157,6 @@ impl Minority {
                 repair_running(&self.directory, &self.replica).map_err(|error| error.to_string())
             };
             let repaired = thread::scope(|scope| scope.spawn(repairing).join());
-            self.sharding.resume_eviction();
             repaired.map_err(|_| "see the server's log".to_owned())??;
             self.is_repaired.store(true, Ordering::Release);
             tracing::warn!("the cluster was repaired: this server is its only member");

@@ -30,13 +30,8 @@ pub struct ClusterOptions {
     pub certificate: Option<ClusterCertificate>,
     /// How long to try to reach the servers to join.
     pub join_timeout: Duration,
-    /// Whether this server, while it leads, keeps the shards of each table at similar sizes, and their replicas evenly on
-    /// all servers with the same tags.
-    pub auto_rebalance: bool,
-    /// While this server leads, `tableCreate` and `reconfigure` partition tables with several shards, unless they say otherwise.
-    pub partition_shards: bool,
-    /// If this server founds a cluster, that has automatic sharding: shards are partitions, and the cluster heals and balances
-    /// their replicas. The setting is stored, and `cluster_config` changes it later.
+    /// If this server founds a cluster, whether that heals, balances and splits its partitions by itself. The setting is stored,
+    /// and `cluster_config` changes it later.
     pub automatic_sharding: bool,
     /// The `host:port` to announce to the other servers. With it, the server listens on `port` even if the directory was used
     /// with another one. Without it, a member keeps the address and the port of its last start.
@@ -81,9 +76,7 @@ impl ClusterOptions {
             secret: None,
             certificate: None,
             join_timeout,
-            auto_rebalance: false,
-            partition_shards: false,
-            automatic_sharding: false,
+            automatic_sharding: true,
             address: None,
             secret_file: None,
             leader_tag: None,

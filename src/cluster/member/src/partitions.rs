@@ -28,21 +28,13 @@ use crate::group_environment::{GroupEnvironment, MemberNumbers};
 /// The folder in the data directory with the replicas of groups.
 pub const GROUPS_FOLDER: &str = "groups";
 
-/// What a member does with the shards of tables while it leads.
-#[derive(Clone, Copy)]
-pub(crate) struct ShardOptions {
-    pub(crate) balances: bool,
-    pub(crate) partitions: bool,
-    /// Whether the catalog of a new cluster gets automatic sharding.
-    pub(crate) founds_automatic: bool,
-}
-
 type TableTest = dyn Fn(Option<&str>, &str) -> bool + Send + Sync;
 
 pub(crate) struct Partitions {
     pub(crate) groups: Arc<Groups>,
     pub(crate) readiness: Arc<GroupReadiness>,
-    pub(crate) options: ShardOptions,
+    /// Whether the catalog of a new cluster gets automatic sharding.
+    pub(crate) founds_automatic: bool,
     pub(crate) backend: Arc<OnceLock<Weak<MemberBackend>>>,
     directory: PathBuf,
     numbers: Arc<MemberNumbers>,
@@ -71,7 +63,7 @@ impl Partitions {
         directory: &Path,
         mesh: &Arc<Mesh>,
         replica: &Arc<Replica>,
-        options: ShardOptions,
+        founds_automatic: bool,
         timeout_factor: f64,
     ) -> Self {
         let numbers = MemberNumbers::new(replica);
@@ -91,7 +83,7 @@ impl Partitions {
         Self {
             readiness: Arc::new(GroupReadiness::new(&groups)),
             groups,
-            options,
+            founds_automatic,
             backend,
             directory: directory.to_owned(),
             numbers,
@@ -126,7 +118,6 @@ impl Partitions {
             catalog: Arc::clone(&database.catalog),
             engine: Arc::clone(&database.engine),
             tables,
-            balances: self.options.balances,
         }));
     }
 

@@ -418,6 +418,10 @@ impl Peers for PeerMonitor {
         self.partitions.groups.statistics(root, self.cache_bytes())
     }
 
+    fn group_engines(&self) -> Vec<Arc<dyn Engine>> {
+        self.partitions.groups.engines()
+    }
+
     fn rows_scanned(&self, table: TableId) -> u64 {
         self.partitions.groups.rows_scanned(table)
     }
@@ -484,11 +488,12 @@ impl Peers for PeerMonitor {
     }
 
     fn shards(&self, state: &State, table: &Table) -> Vec<ShardState> {
-        if table.partitioning.is_used() {
-            self.partitions.shards(state, table)
-        } else {
-            self.placement.shards(state, table)
+        // A table keeps its ranges until its groups have all rows.
+        let ranges = self.placement.shards(state, table);
+        if table.partitioning.is_used() && !ranges.iter().any(|range| range.is_unavailable) {
+            return self.partitions.shards(state, table);
         }
+        ranges
     }
 
     fn group(&self, id: GroupId) -> GroupProgress {
@@ -509,10 +514,6 @@ impl Peers for PeerMonitor {
 
     fn replica_moves(&self) -> Vec<ReplicaMoveJob> {
         self.partitions.replica_moves()
-    }
-
-    fn partitions_shards(&self) -> bool {
-        self.partitions.options.partitions
     }
 
     fn repair_partitions(&self, table: &Table, may_erase: bool, is_dry_run: bool) -> Result<bool, String> {

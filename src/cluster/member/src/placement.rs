@@ -1,4 +1,4 @@
-//! What a leader does for sharded tables: it moves their replicas when servers leave or join, and erases what is lost.
+//! What a leader does for tables with ranges until they are converted: it moves the replicas of servers that leave, and erases what is lost.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -6,36 +6,27 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use photondb_catalog::{Catalog, CatalogError, Principal, ReplicaMoves, ServerId, ShardConfig, State, Table};
+use photondb_base::TableId;
+use photondb_catalog::{Catalog, CatalogError, Principal, ServerId, State, Table};
 use photondb_mesh::Evacuation;
+use photondb_protocol::placement::RangeCondition;
 use photondb_server::cold::ColdTier;
 use photondb_server::{BackfillJob, ShardState};
 use photondb_sharding::{Backfill, Removal, Sharding};
+use photondb_table::ShardMap;
 use tokio::task::spawn_blocking;
 
 /// A server no longer counts as leaving when its removal has not been requested for so long.
 const LEAVING_MAX: Duration = Duration::from_secs(15);
 /// A removal is only refused after this time, because a server that has just started has few reports.
 const REFUSAL_DELAY: Duration = Duration::from_secs(4);
-/// Interval at which the sizes of shards are compared.
-const COMPARISON_PERIOD: Duration = Duration::from_secs(10);
-/// A table is rebalanced when a shard has so many times its share of the documents. A lower factor would move documents with
-/// ascending keys more often.
-const IMBALANCE_MAX: f64 = 1.5;
-/// Smaller tables are not worth rebalancing.
-const REBALANCED_ROWS_MIN: u64 = 10_000;
 /// Number of lost documents that are erased together.
 const ERASED_KEYS: usize = 200_000;
 
 /// Decides where the replicas of sharded tables are.
 pub(crate) struct Placement {
     pub(crate) sharding: Arc<Sharding>,
-    balances: bool,
     leaving: Mutex<BTreeMap<ServerId, Departure>>,
-    /// The last state in which no replica had to move.
-    settled: Mutex<Option<(Arc<State>, ReplicaMoves)>>,
-    /// When the sizes of shards were compared last.
-    compared: Mutex<Instant>,
 }
 
 /// The requested removal of a server.
@@ -49,15 +40,8 @@ struct Departure {
 }
 
 impl Placement {
-    /// With `balances`, servers that join get replicas, too, and shards keep similar sizes.
-    pub(crate) fn new(sharding: &Arc<Sharding>, balances: bool) -> Self {
-        Self {
-            sharding: Arc::clone(sharding),
-            balances,
-            leaving: Mutex::default(),
-            settled: Mutex::default(),
-            compared: Mutex::new(Instant::now()),
-        }
+    pub(crate) fn new(sharding: &Arc<Sharding>) -> Self {
+        Self { sharding: Arc::clone(sharding), leaving: Mutex::default() }
     }
 
     fn leaving(&self) -> Vec<ServerId> {
@@ -66,65 +50,40 @@ impl Placement {
         leaving.keys().copied().collect()
     }
 
-    /// Moves replicas away from servers that have been removed, and balances them if that is wanted.
+    /// Moves replicas away from servers that have been removed.
     pub(crate) fn maintain(&self, catalog: &Catalog) {
         // A removal moves the replicas of its server itself, and may yet be refused.
-        if !self.leaving().is_empty() {
-            return;
-        }
-        let moved =
-            self.move_replicas(catalog, ReplicaMoves { leaving: Vec::new(), balances: self.balances });
-        if let Err(error) = moved.and_then(|_| self.rebalance(catalog)) {
+        if self.leaving().is_empty()
+            && let Err(error) = self.move_replicas(catalog, &[])
+        {
             // The next check or the next leader tries again.
             tracing::debug!(%error, "shards cannot be moved");
         }
     }
 
-    /// Rebalances the tables whose shards have very different sizes, unless their documents are still moving.
-    fn rebalance(&self, catalog: &Catalog) -> Result<(), CatalogError> {
-        let mut compared = self.compared.lock();
-        if !self.balances || compared.elapsed() < COMPARISON_PERIOD {
-            return Ok(());
-        }
-        *compared = Instant::now();
-        let state = catalog.state();
-        for map in self.sharding.maps() {
-            let Some(table) = state.table_by_id(map.table) else { continue };
-            let rows = catalog.rows_by_shard(table)?.unwrap_or_default();
-            let (total, largest) = (rows.iter().sum::<u64>(), rows.iter().copied().max().unwrap_or(0));
-            let is_uneven = largest as f64 * rows.len() as f64 > IMBALANCE_MAX * total as f64;
-            let is_complete = |(shard, stored): (&ShardConfig, ShardState)| {
-                shard
-                    .replicas
-                    .iter()
-                    .all(|server| state.is_connected(*server) && !stored.incomplete.contains(server))
-            };
-            if total >= REBALANCED_ROWS_MIN
-                && is_uneven
-                && state.placement(table).iter().zip(self.shards(&state, table)).all(is_complete)
-            {
-                tracing::info!(table = %table.name, "the shards of a table are rebalanced");
-                drop(catalog.edit().rebalance_table(table.id)?);
-            }
-        }
-        Ok(())
-    }
-
     /// Returns whether any has moved.
-    fn move_replicas(&self, catalog: &Catalog, moves: ReplicaMoves) -> Result<bool, CatalogError> {
-        let (mut settled, state) = (self.settled.lock(), catalog.state());
-        if settled
-            .as_ref()
-            .is_some_and(|(known, for_moves)| Arc::ptr_eq(known, &state) && *for_moves == moves)
-        {
-            return Ok(false);
-        }
+    fn move_replicas(&self, catalog: &Catalog, leaving: &[ServerId]) -> Result<bool, CatalogError> {
         let mut has_moved = false;
         for map in self.sharding.maps() {
-            has_moved |= catalog.move_replicas(map.table, &moves)?;
+            has_moved |= catalog.move_replicas(map.table, leaving)?;
         }
-        *settled = Some((state, moves));
         Ok(has_moved)
+    }
+
+    /// The tables that some server does not have completely.
+    pub(crate) fn range_tables(&self, state: &State) -> Vec<(TableId, RangeCondition)> {
+        let describe = |map: Arc<ShardMap>| {
+            let shards = self.shards(state, state.table_by_id(map.table)?);
+            let condition = match &shards[..] {
+                _ if shards.iter().any(|shard| shard.is_unavailable) => RangeCondition::Unavailable,
+                [] => return None,
+                [whole] if whole.incomplete.iter().all(|server| state.is_full(*server)) => return None,
+                [_] => RangeCondition::Gathering,
+                ranges => RangeCondition::Divided(ranges.len()),
+            };
+            Some((map.table, condition))
+        };
+        self.sharding.maps().into_iter().filter_map(describe).collect()
     }
 
     /// Notes a request to remove a server. The first one starts the check of the cold files.
@@ -172,7 +131,7 @@ impl Placement {
             removal => removal.map_err(|error| error.to_string()),
         };
         match removal {
-            Ok(removal) => match self.move_replicas(catalog, ReplicaMoves { leaving, balances: false }) {
+            Ok(removal) => match self.move_replicas(catalog, &leaving) {
                 Ok(false) if removal == Removal::Safe => Evacuation::Done,
                 // After an error, another server leads soon.
                 _ => Evacuation::Running,

@@ -38,7 +38,8 @@ pub(crate) fn replica_sets(peers: &PeerMonitor, state: &State) -> Vec<ReplicaSet
         ));
     }
 
-    for map in peers.placement.sharding.maps() {
+    // With a single range, a table is on all servers.
+    for map in peers.placement.sharding.maps().into_iter().filter(|map| map.shards.len() > 1) {
         let Some(table) = state.table_by_id(map.table) else { continue };
         for (shard, stored) in state.placement(table).iter().zip(peers.placement.shards(state, table)) {
             let name = format!("a shard of `{}.{}`", state.database_name(table), table.name);

@@ -1,22 +1,15 @@
 //! Answering the messages of other servers.
 
 use std::sync::Arc;
-use std::thread;
-use std::time::Duration;
 
 use bytes::Bytes;
 use photondb_base::TreeId;
 use photondb_storage::stub::{Stubbed, is_value_of};
 use photondb_storage::{Snapshot, StorageError};
-use photondb_table::answer_scan;
 use photondb_table::byte_form::{decode, encode};
 
 use crate::message::Message;
 use crate::sharding::Sharding;
-
-/// A scan waits this often and this long for changes that only the other server has applied.
-const CATCH_UP_PAUSES_MAX: u32 = 1000;
-const CATCH_UP_PAUSE: Duration = Duration::from_micros(500);
 
 impl Sharding {
     /// Handles a message from another server. Returns `None` if there is no answer. Blocks.
@@ -30,12 +23,6 @@ impl Sharding {
             Message::Wanted { tree, start } => encode(&self.wanted(tree, &start).ok()?),
             Message::HandBack { tree, keys, documents } => {
                 encode(&self.take_back(tree, keys, documents).ok()?)
-            }
-            Message::Scan { tree, index, request } => {
-                let (snapshot, own_index) = self.snapshot_from(index)?;
-                // A table that was dropped would look empty.
-                self.placed(tree)?;
-                answer_scan(snapshot.as_ref(), tree, self.evaluator.as_ref(), request, own_index > index)
             }
         }
     }
@@ -60,19 +47,5 @@ impl Sharding {
             }
         }
         Ok(found)
-    }
-
-    /// A snapshot that includes the changes up to an index, and its own index.
-    fn snapshot_from(&self, wanted: u64) -> Option<(Arc<dyn Snapshot>, u64)> {
-        for _ in 0..CATCH_UP_PAUSES_MAX {
-            let snapshot = self.engine.snapshot();
-            let index = (self.index_of)(snapshot.as_ref()).ok()?;
-            if index >= wanted {
-                return Some((snapshot, index));
-            }
-            drop(snapshot);
-            thread::sleep(CATCH_UP_PAUSE);
-        }
-        None
     }
 }

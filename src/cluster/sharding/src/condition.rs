@@ -127,7 +127,7 @@ impl Sharding {
             let is_backfilling = |(server, stubs): &(u128, KeySet)| stubs.overlaps(&keys_on(&map, *server));
             // Even for a lost server: the administrator must know when each shard has all its copies again.
             let is_moving = stubs.iter().any(is_backfilling);
-            // With an earlier map, a server could still evict what only the leaving ones have.
+            // With an earlier map, a server of the last release could still evict what only the leaving ones have.
             let is_behind =
                 reports.iter().any(|(server, report)| !leaving.contains(server) && report.index < since);
             if !on_all(&stubs).is_empty() || is_moving || is_behind {

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use photondb_storage::stub::Stubbed;
 use photondb_storage::{
-    Batch, Cursor, Direction, Engine, FetchCache, Headroom, Health, KeyRange, LogHistory, LogMark,
-    LogPosition, LogRecords, Lookup, MemoryLoan, Poison, ScrubReport, Snapshot, Statistics, StorageError,
-    TreeId, WhenReached,
+    Batch, Cursor, Direction, Engine, Headroom, Health, KeyRange, LogHistory, LogMark, LogPosition,
+    LogRecords, Lookup, MemoryLoan, Poison, ScrubReport, Snapshot, Statistics, StorageError, TreeId,
+    WhenReached,
 };
 
 use crate::fetch::Silent;
@@ -59,15 +59,6 @@ impl Snapshot for ShardedSnapshot {
 
     fn fetch(&self, tree: TreeId, stubs: &[Stubbed]) -> Result<Vec<Option<Bytes>>, StorageError> {
         self.sharding.fetch(tree, stubs, Silent::Asked)
-    }
-
-    fn fetch_cache(&self) -> Option<&FetchCache> {
-        Some(&self.sharding.cache)
-    }
-
-    fn scan_elsewhere(&self, tree: TreeId, key: &[u8], request: Vec<u8>) -> Option<Bytes> {
-        let index = (self.sharding.index_of)(self.inner.as_ref()).ok()?;
-        self.sharding.scan(tree, key, index, request)
     }
 }
 
@@ -135,8 +126,7 @@ impl Engine for ShardedEngine {
     }
 
     fn statistics(&self) -> Statistics {
-        let own = self.0.engine.statistics();
-        Statistics { cache_bytes: own.cache_bytes + self.0.cache.bytes(), ..own }
+        self.0.engine.statistics()
     }
 
     fn headroom(&self) -> Headroom {

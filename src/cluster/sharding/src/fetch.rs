@@ -1,4 +1,4 @@
-//! Asking other servers for documents, and for parts of scans.
+//! Asking other servers for documents.
 
 use std::cell::Cell;
 
@@ -101,28 +101,6 @@ impl Sharding {
         servers.iter().chain(servers).for_each(|server| search.ask(*server, Patience::Long, |_| true));
         let is_certain = search.failed.is_empty() || search.found.iter().all(Option::is_some);
         is_certain.then_some(search.found).ok_or(StorageError::Unreachable)
-    }
-
-    /// See [`Snapshot::scan_elsewhere`](photondb_storage::Snapshot::scan_elsewhere).
-    pub(crate) fn scan(&self, tree: TreeId, key: &[u8], index: u64, request: Vec<u8>) -> Option<Bytes> {
-        let map = self.placed(tree)?.map;
-        let shard = &map.shards[map.shard_of(key)];
-        let message = encode(&Message::Scan { tree, index, request: request.into() })?;
-        let has_document = |server: &u128| {
-            self.recent_report(*server).is_some_and(|report| !report.stubs(tree).contains(key))
-        };
-        let mut servers = self.servers_for(&shard.replicas);
-        servers.retain(has_document);
-        let call = |server, patience| self.call(server, message.clone(), CallSize::Large, patience);
-        let mut slow = Vec::new();
-        for server in servers {
-            match call(server, Patience::Short) {
-                Ok(answer) => return Some(answer),
-                Err(Unanswered::Abandoned) => slow.push(server),
-                Err(Unanswered::Failed) => {}
-            }
-        }
-        slow.into_iter().find_map(|server| call(server, Patience::Long).ok())
     }
 
     /// All other servers, beginning with these replicas.

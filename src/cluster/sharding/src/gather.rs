@@ -9,15 +9,13 @@ use crate::mover::Step;
 use crate::sharding::Sharding;
 
 impl Sharding {
-    /// Backfills all documents that the reporting servers have, wherever they are placed, and evicts none until
-    /// [`Sharding::resume_eviction`]. Returns when they are durable. Fails if one of these servers stops answering.
+    /// Backfills all documents that the reporting servers have, wherever they are placed. Returns when they are durable. Fails if
+    /// one of these servers stops answering.
     pub fn gather_documents(&self) -> Result<(), StorageError> {
-        let mut mover = self.mover.lock();
-        mover.keeps_all = true;
+        let _alone = self.mover.lock();
         let mut survivors = self.network.members().map(|(_, others)| others).unwrap_or_default();
         survivors.retain(|server| self.recent_report(*server).is_some());
         for (tree, _) in KeySet::all_stubs(self.engine.snapshot().as_ref())? {
-            self.writes.lock().changed.insert(tree);
             let mut next = Some(Bytes::new());
             while let Some(start) = next.take() {
                 let snapshot = self.engine.snapshot();
@@ -32,10 +30,5 @@ impl Sharding {
             }
         }
         self.engine.wait_durable(self.engine.applied())
-    }
-
-    /// Ends the effect of [`Sharding::gather_documents`].
-    pub fn resume_eviction(&self) {
-        self.mover.lock().keeps_all = false;
     }
 }

@@ -102,7 +102,6 @@ impl Sharding {
         let fetched: Vec<_> = step.entries.into_iter().map(with_document).collect();
         let count = fetched.iter().filter(|(_, document)| document.is_some()).count();
         self.store_documents(tree, &KeySet::range(keys.0, step.end), fetched.into_iter())?;
-        self.writes.lock().changed.insert(tree);
         self.engine.wait_durable(self.engine.applied())?;
         Ok(count as u64)
     }

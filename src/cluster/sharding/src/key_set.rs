@@ -61,7 +61,7 @@ impl KeySet {
         !self.and(other).is_empty()
     }
 
-    pub(crate) fn contains(&self, key: &[u8]) -> bool {
+    fn contains(&self, key: &[u8]) -> bool {
         self.0.partition_point(|bound| bound.as_ref() <= key) % 2 == 1
     }
 

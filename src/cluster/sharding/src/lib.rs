@@ -1,15 +1,13 @@
-//! Sharding: each server of a cluster keeps only the documents of the shards that are placed on it.
+//! Keeps the tables that earlier releases have divided into ranges of keys readable, until they are converted.
 //!
-//! Every server applies every change, so all have the same keys and index entries. Afterwards, a server *evicts* the
-//! documents of other servers' shards: it replaces them by [stubs](photondb_storage::stub). It *backfills* the documents of
-//! shards that it has been given. Splitting, merging and moving shards only changes a
-//! [`ShardMap`](photondb_table::ShardMap), which these two activities follow. The servers coordinate them by regular
-//! reports, without a leader.
+//! Each server has all their keys and index entries, but [stubs](photondb_storage::stub) in place of the documents of other
+//! servers' ranges. This crate fetches those documents for readers, and *backfills* the ones that a
+//! [`ShardMap`](photondb_table::ShardMap) gives to this server. It creates no stubs. The servers tell each other what they lack by
+//! regular reports, from which a server of the last release also decides what it may evict.
 //!
 //! Invariants:
 //!
-//! * A document is only evicted if all replicas of its shard have reported that they store this version durably, at a
-//!   position of the log at which the same shard map applied.
+//! * A report only names a state that is durable.
 //! * Stubs occur only in the ranges that [`STUB_RANGES`](photondb_storage::stub::STUB_RANGES) lists.
 //! * A stub is only resolved to the document that it has replaced. So snapshots mean the same as on a single server.
 //!
@@ -32,7 +30,6 @@ mod rescue;
 mod retention;
 mod sharding;
 mod threads;
-mod writes;
 
 pub use backfills::Backfill;
 pub use condition::{Removal, ShardCondition};

@@ -14,8 +14,6 @@ pub(crate) enum Message {
     Report(Report),
     /// Asks for the documents of stubs. The answer has an optional document for each.
     Fetch { tree: TreeId, stubs: Vec<Stubbed> },
-    /// Asks for a part of a scan, in a state that includes the changes up to an index.
-    Scan { tree: TreeId, index: u64, request: Bytes },
     /// Asks for the next documents that no server has, beginning at a key of a tree.
     Wanted { tree: TreeId, start: Bytes },
     /// Offers documents for the stubs between two keys. The answer is the number of those that were stored.
@@ -65,12 +63,6 @@ impl ByteForm for Message {
                 tree.write(out)?;
                 stubs.write(out)
             }
-            Self::Scan { tree, index, request } => {
-                out.byte(2);
-                tree.write(out)?;
-                index.write(out)?;
-                request.write(out)
-            }
             Self::Wanted { tree, start } => {
                 out.byte(3);
                 tree.write(out)?;
@@ -90,7 +82,7 @@ impl ByteForm for Message {
             0 => ByteForm::read(input)
                 .map(|(index, stubs, reading)| Self::Report(Report { index, stubs, reading })),
             1 => ByteForm::read(input).map(|(tree, stubs)| Self::Fetch { tree, stubs }),
-            2 => ByteForm::read(input).map(|(tree, index, request)| Self::Scan { tree, index, request }),
+            // The last release asks for a scan with 2. Without an answer, it fetches the documents.
             3 => ByteForm::read(input).map(|(tree, start)| Self::Wanted { tree, start }),
             4 => {
                 ByteForm::read(input).map(|(tree, keys, documents)| Self::HandBack { tree, keys, documents })

@@ -1,46 +1,39 @@
-//! Making the documents of this server agree with the shard maps: backfilling and evicting them.
+//! Backfilling the documents of shards that the shard maps give to this server.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use photondb_base::{BrokenInvariant, TreeId, invariant};
-use photondb_storage::stub::{FETCH_BYTES_MAX, Stubbed, is_shard_stub, is_value_of, stub_of, value_bytes};
+use photondb_storage::stub::{FETCH_BYTES_MAX, Stubbed, is_shard_stub, is_value_of, value_bytes};
 use photondb_storage::{Direction, Snapshot, StorageError};
 use photondb_table::ShardMap;
 
 use crate::fetch::Silent;
 use crate::key_set::{KeySet, key_range};
-use crate::sharding::{Placed, Sharding};
+use crate::sharding::Sharding;
 
 /// Maximum number of keys that one step examines.
 const STEP_KEYS_MAX: usize = 4096;
-/// Documents up to this size in bytes stay on all servers, because their stubs would save little.
-const KEPT_BYTES_MAX: usize = 64;
-/// Pause after a pass over a table, and in addition for each key that it has examined. So searching a large table for a few
-/// new documents takes only a small part of the time.
+/// Pause after a pass over a table that has not found all documents.
 const REST_US: u64 = 1_000_000;
-const REST_PER_KEY_US: u64 = 10;
 
 /// The progress for each table.
 #[derive(Default)]
 pub(crate) struct Mover {
     tables: BTreeMap<TreeId, Progress>,
-    /// Whether nothing may be evicted.
-    pub(crate) keeps_all: bool,
     /// Whether it has looked for tables that were dropped before this process started.
     has_begun: bool,
 }
 
 #[derive(Default)]
 struct Progress {
-    /// Identifies the shard map: see [`Placed::since`].
+    /// Identifies the shard map: see [`Placed::since`](crate::sharding::Placed::since).
     since: Option<u64>,
     /// The keys of this server's shards.
     own: KeySet,
     /// Whether it is known to have all their documents.
     is_complete: bool,
     backfill: Pass,
-    eviction: Pass,
 }
 
 /// A pass over the keys of a table.
@@ -48,7 +41,6 @@ struct Progress {
 struct Pass {
     /// The key at which it continues. `None` between two passes.
     next: Option<Bytes>,
-    examined: u64,
     rests_until_us: u64,
 }
 
@@ -66,7 +58,7 @@ impl Pass {
     /// `None` ends the pass.
     fn continue_at(&mut self, next: Option<Bytes>, now_us: u64) {
         if next.is_none() {
-            self.rests_until_us = now_us + REST_US + std::mem::take(&mut self.examined) * REST_PER_KEY_US;
+            self.rests_until_us = now_us + REST_US;
         }
         self.next = next;
     }
@@ -82,7 +74,6 @@ pub(crate) struct Step {
     pub(crate) entries: Vec<(Bytes, Bytes)>,
     /// The key after the examined ones. `None` at the end of the tree.
     pub(crate) end: Option<Bytes>,
-    examined: u64,
 }
 
 impl Step {
@@ -96,9 +87,9 @@ impl Step {
         let mut cursor = snapshot.range(tree, key_range(start, end.clone()), Direction::Forward);
         let (mut entries, mut bytes, mut examined) = (Vec::new(), 0, 0);
         while let Some((key, stored)) = cursor.next()? {
-            if examined >= STEP_KEYS_MAX as u64 || bytes >= FETCH_BYTES_MAX {
+            if examined >= STEP_KEYS_MAX || bytes >= FETCH_BYTES_MAX {
                 // A copy, because a slice would keep the whole page in memory.
-                return Ok(Self { entries, end: Some(Bytes::copy_from_slice(&key)), examined });
+                return Ok(Self { entries, end: Some(Bytes::copy_from_slice(&key)) });
             }
             examined += 1;
             if is_selected(&stored) {
@@ -106,7 +97,7 @@ impl Step {
                 entries.push((key, stored));
             }
         }
-        Ok(Self { entries, end, examined })
+        Ok(Self { entries, end })
     }
 }
 
@@ -117,21 +108,24 @@ pub(crate) fn keys_on(map: &ShardMap, server: u128) -> KeySet {
 }
 
 impl Sharding {
-    /// Backfills and evicts a few megabytes of each table. Returns whether more is left to do at once. Blocks.
+    /// Backfills a few megabytes of each table. Returns whether more is left to do at once. Blocks.
     pub fn move_documents(&self) -> Result<bool, StorageError> {
-        // The members are read afterwards, because a repair changes them before eviction resumes.
         let mut mover = self.mover.lock();
         let Some((own, others)) = self.is_used().then(|| self.network.members()).flatten() else {
             return Ok(false);
         };
         self.keep_reports_of(&others);
-        let Mover { tables, keeps_all, has_begun } = &mut *mover;
+        let Mover { tables, has_begun } = &mut *mover;
         if !*has_begun || tables.keys().any(|tree| self.placed(*tree).is_none()) {
             self.forget_dropped()?;
-            let dropped = tables.extract_if(.., |tree, _| self.placed(*tree).is_none());
-            dropped.for_each(|(tree, _)| self.cache.remove_tree(tree));
+            tables.retain(|tree, _| self.placed(*tree).is_some());
             *has_begun = true;
         }
+        // The documents stay readable where they are.
+        if self.engine.headroom().is_full {
+            return Ok(false);
+        }
+
         let mut is_busy = false;
         for placed in self.all_placed() {
             let tree = placed.map.tree;
@@ -142,10 +136,8 @@ impl Sharding {
                     own: keys_on(&placed.map, own),
                     ..Progress::default()
                 };
-                self.writes.lock().changed.insert(tree);
             }
             is_busy |= self.continue_backfill(&placed.map, progress)?;
-            is_busy |= !*keeps_all && self.continue_eviction(&placed, own, progress)?;
         }
         Ok(is_busy)
     }
@@ -160,31 +152,8 @@ impl Sharding {
             let missing = KeySet::stubs(self.engine.snapshot().as_ref(), map.tree)?.and(own);
             *is_complete = missing.is_empty();
             self.backfill(map, &missing, backfill)?;
-            if *is_complete {
-                // Some of the cached documents may be stored here now.
-                self.cache.remove_tree(map.tree);
-            }
         }
         Ok(backfill.next.is_some())
-    }
-
-    /// Returns whether a pass is under way.
-    fn continue_eviction(
-        &self,
-        placed: &Placed,
-        server: u128,
-        progress: &mut Progress,
-    ) -> Result<bool, StorageError> {
-        let Progress { own, eviction, .. } = progress;
-        if eviction.may_begin(self.clock.monotonic_us())
-            && self.writes.lock().changed.remove(&placed.map.tree)
-        {
-            eviction.next = Some(Bytes::new());
-        }
-        if eviction.next.is_some() {
-            self.evict(placed, server, &KeySet::range(Bytes::new(), None).without(own), eviction)?;
-        }
-        Ok(eviction.next.is_some())
     }
 
     /// Removes the ranges of tables that were dropped.
@@ -224,7 +193,7 @@ impl Sharding {
         keys: &KeySet,
         fetched: impl Iterator<Item = (Stubbed, Option<Bytes>)>,
     ) -> Result<bool, StorageError> {
-        let _alone = self.writes.lock();
+        let _alone = self.changing.lock();
         let snapshot = self.engine.snapshot();
         let (mut lookup, mut documents, mut is_complete) = (snapshot.lookup(tree), Vec::new(), true);
         for ((key, stub), document) in fetched {
@@ -246,95 +215,6 @@ impl Sharding {
         documents.into_iter().for_each(|(key, document)| batch.put(tree, key, document));
         self.engine.append(batch).map(|_| is_complete)
     }
-
-    /// Replaces the next documents among the `foreign` keys by stubs.
-    fn evict(
-        &self,
-        placed: &Placed,
-        server: u128,
-        foreign: &KeySet,
-        pass: &mut Pass,
-    ) -> Result<(), StorageError> {
-        let (tree, now_us) = (placed.map.tree, self.clock.monotonic_us());
-        let Some((start, end)) = pass.next_range(foreign, &placed.map, now_us) else { return Ok(()) };
-        let shard = placed.map.shard_of(&start);
-        let snapshot = self.engine.snapshot();
-        let Some(confirmed) = self.confirmed(placed, shard, (self.index_of)(snapshot.as_ref())?) else {
-            self.writes.lock().changed.insert(tree);
-            pass.continue_at(end, now_us);
-            return Ok(());
-        };
-        let step = Step::read(snapshot.as_ref(), tree, (start, end), |stored| stored.len() > KEPT_BYTES_MAX)?;
-        let stubs = KeySet::stubs(snapshot.as_ref(), tree)?.or(&KeySet::of_shard(&placed.map, shard));
-        drop(snapshot);
-        let mut replaced: Vec<Stubbed> =
-            step.entries.into_iter().map(|(key, document)| (key, stub_of(&document))).collect();
-
-        let mut writes = self.writes.lock();
-        if self.placed(tree).is_none_or(|now| now.since != placed.since) {
-            return Ok(());
-        }
-        let count = replaced.len();
-        replaced.retain(|(key, _)| writes.is_unchanged_since(tree, key, confirmed));
-        if replaced.len() < count {
-            writes.changed.insert(tree);
-        }
-        self.store_stubs(&placed.map, server, &stubs, replaced)?;
-        pass.examined += step.examined;
-        pass.continue_at(step.end, self.clock.monotonic_us());
-        Ok(())
-    }
-
-    /// Stores stubs, and the `ranges` that can have them from now on. The lock `writes` must be held.
-    fn store_stubs(
-        &self,
-        map: &ShardMap,
-        server: u128,
-        ranges: &KeySet,
-        stubs: Vec<Stubbed>,
-    ) -> Result<(), StorageError> {
-        let poison = self.engine.poison();
-        let mut lookup = self.engine.snapshot().lookup(map.tree);
-        let mut batch = ranges.begin_exchange(map.tree);
-        let operations_before = batch.len();
-        for (key, stub) in stubs {
-            // Dropping a tree is not noted as a write of its keys.
-            let Some(document) = lookup.get(&key)? else { continue };
-            poison.enforce(check_evictable(map, server, ranges, &key))?;
-            poison.enforce(check_exchange(map.tree, &stub, &document))?;
-            batch.put(map.tree, key, stub);
-        }
-
-        // Its snapshot would make the batch copy every page that it changes.
-        drop(lookup);
-        if batch.len() > operations_before {
-            self.engine.append(batch)?;
-        }
-        Ok(())
-    }
-
-    /// The index up to which all replicas of a shard have reported that they store its documents. `own` is the index of this
-    /// server: at a later one, they may have another shard map.
-    fn confirmed(&self, placed: &Placed, shard: usize, own: u64) -> Option<u64> {
-        let keys = KeySet::of_shard(&placed.map, shard);
-        let confirmed = |replica: &u128| {
-            let report = self.recent_report(*replica)?;
-            let is_complete = !report.stubs(placed.map.tree).overlaps(&keys);
-            (is_complete && (placed.since..=own).contains(&report.index)).then_some(report.index)
-        };
-        placed.map.shards[shard].replicas.iter().map(confirmed).min().flatten()
-    }
-}
-
-fn check_evictable(map: &ShardMap, server: u128, ranges: &KeySet, key: &[u8]) -> Result<(), BrokenInvariant> {
-    let tree = map.tree.0;
-    let shard = map.shard_of(key);
-    invariant!(
-        !map.shards[shard].is_on(server),
-        "a replica keeps the documents of shard {shard} of tree {tree}"
-    );
-    invariant!(ranges.contains(key), "the stubs of tree {tree} are in its listed ranges");
-    Ok(())
 }
 
 fn check_exchange(tree: TreeId, stub: &[u8], document: &[u8]) -> Result<(), BrokenInvariant> {

@@ -29,9 +29,8 @@ impl Sharding {
         let Some((_, others)) = self.is_used().then(|| self.network.members()).flatten() else {
             return Ok(());
         };
-        self.cache.resize();
         let (snapshot, index, reading) = {
-            let _unchanged = self.writes.lock();
+            let _unchanged = self.changing.lock();
             let snapshot = self.engine.snapshot();
             let index = (self.index_of)(snapshot.as_ref())?;
             self.retained.lock().note_report(index);

@@ -7,14 +7,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use photondb_base::{Clock, LogPosition, TreeId};
-use photondb_storage::{Batch, Engine, FetchCache, Snapshot, StorageError};
+use photondb_storage::{Batch, Engine, Snapshot, StorageError};
 use photondb_table::{Evaluator, SHARD_MAPS, ShardMap};
 
 use crate::key_set::KeySet;
 use crate::mover::Mover;
 use crate::reports::Reports;
 use crate::retention::{Epochs, Retained};
-use crate::writes::Writes;
 
 /// Reaches the other servers of the cluster, by their ids.
 pub trait Network: Send + Sync {
@@ -55,7 +54,7 @@ pub struct ShardingOptions {
     pub engine: Arc<dyn Engine>,
     /// The other servers.
     pub network: Arc<dyn Network>,
-    /// Loads the programs of their scans.
+    /// For decoding messages.
     pub evaluator: Arc<dyn Evaluator>,
     /// The clock for timeouts and pauses.
     pub clock: Arc<dyn Clock>,
@@ -85,10 +84,9 @@ pub struct Sharding {
     pub(crate) evaluator: Arc<dyn Evaluator>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) index_of: IndexOf,
-    pub(crate) cache: FetchCache,
     is_used: AtomicBool,
     /// Held while the engine is changed. Taken before all other locks except `mover`.
-    pub(crate) writes: Mutex<Writes>,
+    pub(crate) changing: Mutex<()>,
     pub(crate) tables: RwLock<BTreeMap<TreeId, Placed>>,
     pub(crate) epochs: RwLock<Epochs>,
     pub(crate) retained: Mutex<Retained>,
@@ -108,14 +106,13 @@ impl Sharding {
             maps.map(|map| (map.tree, Placed::new(map, index, clock.as_ref()))).collect();
         let is_used = !tables.is_empty() || !KeySet::all_stubs(snapshot.as_ref())?.is_empty();
         Ok(Arc::new(Self {
-            cache: FetchCache::new(Arc::clone(&engine)),
             engine,
             network,
             evaluator,
             clock,
             index_of,
             is_used: AtomicBool::new(is_used),
-            writes: Mutex::new(Writes::new(index)),
+            changing: Mutex::default(),
             tables: RwLock::new(tables),
             epochs: RwLock::new(Epochs::new(index)),
             retained: Mutex::default(),
@@ -147,36 +144,24 @@ impl Sharding {
         if !self.is_used() && !batch.changes(SHARD_MAPS) {
             return self.engine.append(batch);
         }
-        let mut writes = self.writes.lock();
-        let (mut slots, mut remapped) = (Vec::new(), Vec::new());
-        let tables = self.tables.read();
-        for (tree, key) in batch.keys() {
-            if tree == SHARD_MAPS {
-                remapped.extend(key.first_chunk().map(|tree| TreeId(u64::from_be_bytes(*tree))));
-            } else if tables.contains_key(&tree) {
-                slots.push((tree, Writes::slot(tree, key)));
-            }
-        }
-        drop(tables);
+        let _alone = self.changing.lock();
+        let maps = batch.keys().filter(|(tree, _)| *tree == SHARD_MAPS);
+        let remapped: Vec<_> =
+            maps.filter_map(|(_, key)| Some(TreeId(u64::from_be_bytes(*key.first_chunk()?)))).collect();
         self.retained.lock().before_change(|| self.clock.monotonic_us(), || self.engine.snapshot());
         let position = self.engine.append(batch)?;
-        if slots.is_empty() && remapped.is_empty() {
+        if remapped.is_empty() {
             return Ok(position);
         }
         let snapshot = self.engine.snapshot();
         let index = (self.index_of)(snapshot.as_ref())?;
-        slots.into_iter().for_each(|(tree, slot)| writes.note(tree, slot, index));
         for tree in remapped {
-            // Writes before the first map are not noted. Reports from before it are not used either.
             match ShardMap::read(snapshot.as_ref(), tree)? {
                 Some(map) => {
                     self.tables.write().insert(tree, Placed::new(map, index, self.clock.as_ref()));
                     self.is_used.store(true, Ordering::Release);
                 }
-                None => {
-                    self.tables.write().remove(&tree);
-                    writes.changed.remove(&tree);
-                }
+                None => drop(self.tables.write().remove(&tree)),
             }
         }
         Ok(position)

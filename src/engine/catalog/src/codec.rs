@@ -90,6 +90,8 @@ pub(crate) const FORMAT_VERSION_FIELD_RULES: u64 = 7;
 pub(crate) const FORMAT_VERSION_FILES: u64 = 7;
 /// The format since which tables can have timers.
 pub(crate) const FORMAT_VERSION_TIMERS: u64 = 7;
+/// The format since which several shards of a table can share a group.
+pub(crate) const FORMAT_VERSION_SHARED_GROUPS: u64 = 7;
 /// The format since which the rules of a table can be paused.
 pub(crate) const FORMAT_VERSION_PAUSED_RULES: u64 = 7;
 pub(crate) const HEADER: u8 = 0;
@@ -125,7 +127,7 @@ pub(crate) fn put_header(batch: &mut Batch, state: &State) {
     let cache = cache_bytes.map(|bytes| ("server_cache_bytes", whole(bytes)));
     let level = (state.level > 0).then(|| ("level", whole(state.level)));
     let revision = (state.revision > 0).then(|| ("revision", whole(state.revision)));
-    let sharding = state.sharding.map(|sharding| ("sharding", sharding.describe()));
+    let sharding = state.sharding.map(|sharding| ("sharding", sharding.record()));
     put(
         batch,
         [HEADER],

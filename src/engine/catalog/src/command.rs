@@ -15,15 +15,13 @@ use crate::indexes::IndexOptions;
 use crate::model::{ClusterConfig, DatabaseKind, Server, ServerId, Table, User, WriteHookConfig};
 use crate::permissions::{PermissionsEdit, Scope};
 use crate::plugins::{self, Plugin};
-use crate::replica_moves::ReplicaMoves;
 use crate::role::Role;
 use crate::server::ServerEdit;
 use crate::state::State;
 use crate::tables::{TableEdit, TableOptions};
 use crate::view::ViewDefinition;
 use crate::{
-    cold, databases, indexes, levels, replica_moves, rollup_targets, server, shard_maps, staging, tables,
-    users, views,
+    cold, databases, indexes, levels, rollup_targets, server, shard_maps, staging, tables, users, views,
 };
 
 /// A change of the metadata. It contains everything that is random, so that the same command turns
@@ -163,7 +161,7 @@ pub enum Command {
         /// The id of the new table, which must not be in use.
         target: TableId,
     },
-    /// Gives all shards of a table equally many documents.
+    /// Gives all servers equally many partitions of a table.
     RebalanceTable(TableId),
     /// Moves a table between groups, or groups between servers.
     Partition(crate::PartitionStep),
@@ -171,8 +169,8 @@ pub enum Command {
     MoveReplicas {
         /// The table.
         table: TableId,
-        /// The reasons.
-        moves: ReplicaMoves,
+        /// The servers that are about to be removed.
+        leaving: Vec<crate::ServerId>,
     },
     /// Deletes documents that no server has any more, and builds the indexes of their table again.
     EraseDocuments {
@@ -408,8 +406,8 @@ impl Command {
                 rollup_targets::create(edit, source, rollup, target)
             }
             Self::Partition(step) => crate::partitions::apply(edit, step),
-            Self::RebalanceTable(id) => shard_maps::rebalance(edit, id),
-            Self::MoveReplicas { table, moves } => replica_moves::apply(edit, table, &moves),
+            Self::RebalanceTable(id) => crate::partitions::rebalance(edit, id),
+            Self::MoveReplicas { table, leaving } => crate::partitions::move_replicas(edit, table, &leaving),
             Self::EraseDocuments { table, keys, are_cold, indexes } => {
                 shard_maps::erase(edit, table, &keys, are_cold, &indexes)
             }

@@ -52,7 +52,7 @@ impl State {
         } = table;
         let durability = if *durability == Durability::Hard { "hard" } else { "soft" };
         let acks = if *write_acks == WriteAcks::Majority { "majority" } else { "single" };
-        let placement = self.placement(table);
+        let placement = self.listed_shards(table);
         let shards = placement.iter().map(|shard| self.describe_shard(shard, format));
         let hook = table.write_hook.as_ref().map_or(Datum::Null, WriteHookConfig::describe);
         let mut fields = vec![

@@ -69,6 +69,10 @@ pub(crate) fn raise(edit: &mut Edit) -> Result<(), CatalogError> {
             edit.state.check_levels()?;
         }
         edit.state.level = LEVEL;
+
+        // Tables with ranges become partitions now, which need healing.
+        edit.state.sharding.get_or_insert_default();
+        edit.state.require_format(FORMAT_VERSION_ORDINARY_PARTITIONS);
     }
     Ok(())
 }

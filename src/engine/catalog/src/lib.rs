@@ -60,7 +60,6 @@ mod principal;
 mod profiles;
 mod record;
 mod replaced_passwords;
-mod replica_moves;
 mod role;
 mod rollup;
 mod rollup_targets;
@@ -118,14 +117,13 @@ pub use model::{
 pub use names::{NameKind, check_name, check_sql_table_name};
 pub use partitions::{
     AutomaticSharding, CatalogChange, GroupSet, Move, PartitionStep, PartitionedTrees, Partitioning,
-    gather_partitions, gather_rows, implied_partition, may_have_partitions, stored_partitions, stored_state,
-    stored_version,
+    Regrouping, gather_partitions, gather_rows, implied_partition, may_have_partitions, stored_partitions,
+    stored_state, stored_version,
 };
 pub use permissions::{Grants, Permission, Permissions, PermissionsEdit, PermissionsError, Scope};
 pub use placement::{DEFAULT_TAG, Replicas, Shortfall};
 pub use principal::Principal;
 pub use profiles::UserProfile;
-pub use replica_moves::ReplicaMoves;
 pub use role::Role;
 pub use rollup::Rollup;
 pub use rules::{

@@ -1,7 +1,6 @@
 //! The servers on which the shards of tables are placed.
 //!
-//! They are chosen by RethinkDB's rules. If a table has several shards, they decide where its documents are stored: see
-//! [`shard_maps`](crate::shard_maps).
+//! They are chosen by RethinkDB's rules. Only for a partitioned table do they decide where its documents are stored.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -115,6 +114,25 @@ impl Replicas {
         Some(Arc::new(Self { counts, primary_tag: self.leading_tag().cloned(), nonvoting_tags }))
     }
 
+    /// Whether it keeps rows off the servers without certain tags.
+    pub fn names_tags(&self) -> bool {
+        self.as_request().is_some()
+    }
+
+    /// If it asks for two voting replicas, the ways to have a third one.
+    pub(crate) fn with_third_voter(&self) -> Vec<Self> {
+        let voting: Vec<_> = self.used().filter(|(tag, _)| !self.nonvoting_tags.contains(tag)).collect();
+        if voting.iter().map(|(_, count)| count).sum::<usize>() != 2 {
+            return Vec::new();
+        }
+        let with_another = |(tag, count): (&Text, usize)| {
+            let mut replicas = self.clone();
+            replicas.counts.insert(tag.clone(), count + 1);
+            replicas
+        };
+        voting.into_iter().map(with_another).collect()
+    }
+
     /// The tags that have replicas, with their numbers.
     pub fn used(&self) -> impl Iterator<Item = (&Text, usize)> {
         self.counts.iter().map(|(tag, count)| (tag, *count)).filter(|(_, count)| *count > 0)
@@ -195,7 +213,8 @@ impl State {
         self.server_by_id(server).is_some_and(|server| server.tags.contains(tag))
     }
 
-    pub(crate) fn is_full(&self, server: ServerId) -> bool {
+    /// Whether only the reserve is left on the disk of a server.
+    pub fn is_full(&self, server: ServerId) -> bool {
         self.member(server).is_some_and(|member| member.is_full)
     }
 }

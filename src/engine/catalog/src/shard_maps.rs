@@ -1,43 +1,24 @@
-//! Turning the placement of a table into its shard map, by which the servers of a cluster store its documents.
+//! The shard maps of the tables that earlier releases have divided into ranges, and erasing the documents that are lost.
 //!
-//! A table gets a map when it is created with several shards in a cluster, or is reconfigured or rebalanced there while it
-//! has several. It keeps the map until it is dropped.
+//! No table gets a new map. One that is partitioned loses its map, and one that stays in the root ends with a single range on all servers.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::{IndexId, TableId, TreeId};
-use photondb_datum::Datum;
-use photondb_datum::key::encode_primary_bound;
 use photondb_storage::cold::ColdPlace;
 use photondb_storage::stub::is_shard_stub;
-use photondb_storage::{KeyRange, Snapshot};
 use photondb_table::cold::Ledger;
 use photondb_table::{Shard, ShardMap};
 
-use crate::catalog::{Applied, Catalog, CatalogEditor, new_uuid};
+use crate::catalog::{Applied, CatalogEditor, new_uuid};
 use crate::codec::FORMAT_VERSION_SHARD_MAPS;
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
-use crate::model::{ShardConfig, Table};
-use crate::replica_moves::{self, ReplicaMoves};
+use crate::model::Table;
 use crate::tables::store;
 
-/// Where the shards of a table start.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Starts {
-    /// Where they do now, unless their number changes.
-    Kept,
-    /// Where they divide the documents evenly.
-    Balanced,
-}
-
 impl CatalogEditor<'_> {
-    /// Executes `rebalance`: gives all shards of a table equally many documents, or all servers equally many of its partitions.
-    pub fn rebalance_table(&self, id: TableId) -> Result<Applied<()>, CatalogError> {
-        Ok(self.execute(Command::RebalanceTable(id))?.map(|_, _| ()))
-    }
-
     /// Deletes documents that no server has any more, by their encoded primary keys. Their index entries cannot be found
     /// without them, so all indexes of the table are built again.
     pub fn erase_documents(&self, table: TableId, keys: Vec<Bytes>) -> Result<Applied<()>, CatalogError> {
@@ -60,74 +41,29 @@ impl CatalogEditor<'_> {
     }
 }
 
-impl Catalog {
-    /// The number of documents in each shard of a table. `None` if it has no shard map.
-    pub fn rows_by_shard(&self, table: &Table) -> Result<Option<Vec<u64>>, CatalogError> {
-        let snapshot = self.engine.snapshot();
-        let Some(map) = ShardMap::read(snapshot.as_ref(), table.tree)? else { return Ok(None) };
-        Ok(Some(map.ranges().map(|keys| snapshot.count(table.tree, &keys)).collect::<Result<_, _>>()?))
+/// Gives the ranges of a table to the servers that its settings name, if it has as many of them as shards.
+pub(crate) fn follow_servers(edit: &mut Edit, table: &Table) -> Result<(), CatalogError> {
+    if table.partitioning.is_used()
+        || table.shards.len() == 1
+        || edit.state.format_version < FORMAT_VERSION_SHARD_MAPS
+    {
+        return Ok(());
     }
-}
+    let map = ShardMap::read(edit.engine.snapshot().as_ref(), table.tree)?;
+    let Some(mut map) = map.filter(|map| map.shards.len() == table.shards.len()) else { return Ok(()) };
 
-/// Stores the map for the placement of a table, if it has or needs one.
-pub(crate) fn update(edit: &mut Edit, table: &Table, starts: Starts) -> Result<(), CatalogError> {
-    if table.partitioning.is_used() {
-        return Ok(());
-    }
-    let needs_map = edit.state.is_member && table.shards.len() > 1;
-    if !needs_map && edit.state.format_version < FORMAT_VERSION_SHARD_MAPS {
-        return Ok(());
-    }
-    let snapshot = edit.engine.snapshot();
-    let starts = match ShardMap::read(snapshot.as_ref(), table.tree)? {
-        None if !needs_map => return Ok(()),
-        Some(old) if starts == Starts::Kept && old.shards.len() == table.shards.len() => {
-            old.shards.into_iter().map(|shard| shard.start).collect()
-        }
-        _ => balanced_starts(snapshot.as_ref(), table.tree, table.shards.len())?,
-    };
-    let replicas = |shard: &ShardConfig| {
+    for (range, shard) in map.shards.iter_mut().zip(&table.shards) {
         let others = shard.replicas.iter().filter(|server| **server != shard.primary);
-        let all = std::iter::once(&shard.primary).chain(others).map(|server| server.0);
-        // A table with a single shard is on all servers.
-        all.filter(|_| table.shards.len() > 1).collect()
-    };
-    let shards = starts
-        .into_iter()
-        .zip(&table.shards)
-        .map(|(start, shard)| Shard { start, replicas: replicas(shard) });
-    ShardMap { table: table.id, tree: table.tree, shards: shards.collect() }.put(&mut edit.batch);
-    edit.state.require_format(FORMAT_VERSION_SHARD_MAPS);
+        range.replicas = std::iter::once(&shard.primary).chain(others).map(|server| server.0).collect();
+    }
+    map.put(&mut edit.batch);
     Ok(())
 }
 
-/// The first keys of shards with equally many documents. With too few documents, keys are assumed to be random UUIDs, as in
-/// RethinkDB.
-fn balanced_starts(snapshot: &dyn Snapshot, tree: TreeId, shards: usize) -> Result<Vec<Bytes>, CatalogError> {
-    let mut starts = vec![Bytes::new()];
-    starts.extend(snapshot.split(tree, &KeyRange::all(), shards)?);
-    if starts.len() < shards {
-        let start = |shard: usize| {
-            let digits = format!("{:08x}", (1u64 << 32) * shard as u64 / shards as u64);
-            encode_primary_bound(&Datum::string(digits)).ok()
-        };
-        starts.truncate(1);
-        starts.extend((1..shards).filter_map(start));
-    }
-    Ok(starts)
-}
-
-pub(crate) fn rebalance(edit: &mut Edit, id: TableId) -> Result<(), CatalogError> {
-    let table = edit.state.table_by_id(id).ok_or(CatalogError::TableGone)?.clone();
-    if table.partitioning.home.is_none() {
-        return update(edit, &table, Starts::Balanced);
-    }
-
-    // Hashes keep the partitions equally large, so only their servers can be uneven.
-    for table in edit.state.rebalanced_with(&table) {
-        replica_moves::apply(edit, table.id, &ReplicaMoves::BALANCING)?;
-    }
-    Ok(())
+/// Makes every server backfill all documents of a table.
+pub(crate) fn gather(edit: &mut Edit, table: &Table) {
+    let everywhere = Shard { start: Bytes::new(), replicas: Vec::new() };
+    ShardMap { table: table.id, tree: table.tree, shards: vec![everywhere] }.put(&mut edit.batch);
 }
 
 pub(crate) fn erase(

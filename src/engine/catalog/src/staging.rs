@@ -105,6 +105,9 @@ pub(crate) fn publish(edit: &mut Edit, id: TableId, name: Text, replaced: Option
         table.inherit_former_columns(&old);
         table.write_hook.clone_from(&old.write_hook);
         table.graphql.clone_from(&old.graphql);
+        if table.shards == old.shards {
+            table.partitioning.listed = old.partitioning.listed;
+        }
         table.durability = old.durability;
         table.write_acks = old.write_acks;
         table.data = old.data.clone();

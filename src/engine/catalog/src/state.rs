@@ -125,14 +125,6 @@ impl State {
         !self.members.is_empty() && !self.members.iter().any(|member| member.is_leader)
     }
 
-    /// Whether a table has several shards, and belongs to a cluster.
-    pub fn is_spread(&self, table: TableId) -> bool {
-        self.is_member
-            && self
-                .table_by_id(table)
-                .is_some_and(|table| table.shards.len() > 1 && !table.partitioning.is_used())
-    }
-
     /// The servers of the cluster. Empty for a server outside of a cluster.
     pub fn members(&self) -> &[ClusterMember] {
         &self.members

@@ -22,7 +22,6 @@ use crate::model::{ShardConfig, Table, WriteAcks};
 use crate::names::{NameKind, check_name, check_sql_table_name};
 use crate::placement::{Replicas, check_shards, place};
 use crate::rules::{self, Rules};
-use crate::shard_maps::{self, Starts};
 use crate::staging::is_staged;
 use crate::state::{SYSTEM_DATABASE, State};
 use crate::sync::{self, SyncEdit, SyncSettings};
@@ -49,6 +48,8 @@ pub struct TableOptions {
     pub placement: Option<Vec<ShardConfig>>,
     /// Makes each shard a Raft group.
     pub partition: Option<PartitionBy>,
+    /// Whether several shards or tags [imply](State::partition_for) the value above.
+    pub implies_partition: bool,
     /// How many replicas must confirm a write.
     pub write_acks: WriteAcks,
     /// Arbitrary data that the user stores with the settings. Null if there is none.
@@ -82,6 +83,7 @@ impl Default for TableOptions {
             replicas: Replicas::count(1),
             placement: None,
             partition: None,
+            implies_partition: false,
             write_acks: WriteAcks::default(),
             data: Datum::Null,
             ttl: None,
@@ -310,17 +312,14 @@ pub(crate) fn create(
         Err(CatalogError::NoTable { .. }) => {}
         Err(error) => return Err(error),
     }
+    let is_chosen = options.placement.is_none();
     let shards = match options.placement {
         Some(placement) => placement,
         None => {
             let work = edit.state.work_without(None);
             let shards = place(&edit.state, &work, None, options.shards, &options.replicas)?;
             edit.state.work = Some(Arc::new(work)).filter(|_| !edit.state.others.is_empty());
-            if options.partition.is_some() {
-                edit.state.shared_shards(parent.id, shards, &options.replicas, &[])
-            } else {
-                shards
-            }
+            shards
         }
     };
     check_shards(&shards)?;
@@ -368,7 +367,20 @@ pub(crate) fn create(
     sync::set(edit, &mut table, options.sync)?;
     rollup::set(edit, &mut table, options.rollups, rollups)?;
     rollup_targets::bind(&edit.state, None, &mut table)?;
-    shard_maps::update(edit, &table, Starts::Kept)?;
+
+    // Views need the stored table, so they are not among its features yet.
+    let names_tags = options.replicas.names_tags();
+    if options.implies_partition && (options.views.is_empty() || names_tags) {
+        let by = edit.state.partition_for(&table, table.shards.len(), names_tags);
+        crate::partitions::set(edit, &mut table, by)?;
+    }
+    if table.partitioning.by.is_some() {
+        let shards = match is_chosen {
+            true => edit.state.place_partitions(parent.id, None, options.shards, &options.replicas)?,
+            false => table.shards.clone(),
+        };
+        crate::partitions::set_shards(edit, &mut table, shards)?;
+    }
     store(edit, table);
     views::set(edit, id, options.views)
 }
@@ -438,10 +450,9 @@ pub(crate) fn configure(
         table.set_former_columns(names);
     }
     changes.partition.map_or(Ok(()), |by| crate::partitions::set(edit, &mut table, by))?;
-    if let Some(shards) = changes.shards {
-        check_shards(&shards)?;
-        table.shards = shards;
-        shard_maps::update(edit, &table, Starts::Kept)?;
+    if changes.shards.is_some() || table.partitioning.by != old.partitioning.by {
+        let shards = changes.shards.unwrap_or_else(|| old.for_each_shard(&old.shards));
+        crate::partitions::set_shards(edit, &mut table, shards)?;
     }
     let parent = edit.state.database_by_id(table.database).ok_or(CatalogError::DatabaseGone)?.clone();
     match edit.state.table_in(&parent, &table.name) {

@@ -8,7 +8,6 @@ use photondb_base::{BrokenInvariant, LogPosition, TreeId};
 use crate::batch::Batch;
 use crate::cursor::Cursor;
 use crate::error::StorageError;
-use crate::fetch_cache::FetchCache;
 use crate::health::Health;
 use crate::log_history::{LogHistory, LogMark};
 use crate::lookup::Lookup;
@@ -273,17 +272,6 @@ pub trait Snapshot: Send + Sync {
     /// first one is worth waiting for a server that does not answer. Blocks.
     fn fetch(&self, _tree: TreeId, stubs: &[Stubbed]) -> Result<Vec<Option<Bytes>>, StorageError> {
         Ok(vec![None; stubs.len()])
-    }
-
-    /// The values that were fetched earlier. Only engines that can have stubs have this cache.
-    fn fetch_cache(&self) -> Option<&FetchCache> {
-        None
-    }
-
-    /// Sends a request to a server that stores the value of a key, and has all changes of this snapshot. Returns its
-    /// answer, or `None` if no server has one. Blocks.
-    fn scan_elsewhere(&self, _tree: TreeId, _key: &[u8], _request: Vec<u8>) -> Option<Bytes> {
-        None
     }
 }
 

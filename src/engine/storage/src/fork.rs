@@ -12,7 +12,6 @@ use crate::batch::{Batch, OperationRef, OperationRefs, not_in_batch};
 use crate::cursor::Cursor;
 use crate::engine::{Engine, Snapshot};
 use crate::error::StorageError;
-use crate::fetch_cache::FetchCache;
 use crate::lookup::Lookup;
 use crate::memory_engine::MemoryEngine;
 use crate::range::{Direction, KeyRange};
@@ -256,9 +255,5 @@ impl Snapshot for Version {
 
     fn fetch(&self, tree: TreeId, stubs: &[Stubbed]) -> Result<Vec<Option<Bytes>>, StorageError> {
         self.base.fetch(tree, stubs)
-    }
-
-    fn fetch_cache(&self) -> Option<&FetchCache> {
-        self.base.fetch_cache()
     }
 }

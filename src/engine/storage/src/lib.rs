@@ -45,7 +45,6 @@ mod dropped;
 mod engine;
 mod error;
 mod external;
-mod fetch_cache;
 mod fork;
 mod handle;
 mod health;
@@ -117,7 +116,6 @@ pub use engine::{
 };
 pub use error::StorageError;
 pub use external::{CutResult, ExternalEntries, ExternalTrees, Gathered, MergedChange, MergedLog};
-pub use fetch_cache::{CachedRun, FetchCache};
 pub use fork::Fork;
 pub use health::Health;
 pub use leaf_group::{LeafGroup, LeafGroups, TreeVersion, shared_cache};

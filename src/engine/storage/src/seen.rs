@@ -13,7 +13,6 @@ use photondb_base::{LogPosition, TreeId};
 use crate::cursor::Cursor;
 use crate::engine::{Engine, Snapshot, WhenReached};
 use crate::error::StorageError;
-use crate::fetch_cache::FetchCache;
 use crate::lookup::Lookup;
 use crate::pending::Entries;
 use crate::range::{Direction, KeyRange};
@@ -177,13 +176,5 @@ impl Snapshot for Watched {
 
     fn fetch(&self, tree: TreeId, stubs: &[Stubbed]) -> Result<Vec<Option<Bytes>>, StorageError> {
         self.snapshot.fetch(tree, stubs)
-    }
-
-    fn fetch_cache(&self) -> Option<&FetchCache> {
-        self.snapshot.fetch_cache()
-    }
-
-    fn scan_elsewhere(&self, tree: TreeId, key: &[u8], request: Vec<u8>) -> Option<Bytes> {
-        self.snapshot.scan_elsewhere(tree, key, request)
     }
 }

@@ -141,12 +141,9 @@ pub fn first_keys(
 
 /// Fetches the values of stubs, together with those that its reader will need next. It can be used with several snapshots,
 /// because a stub identifies its value.
-///
-/// The default one adds nothing to the [cache](crate::FetchCache), which suits writes and passes over whole trees.
 #[derive(Default)]
 pub struct Fetcher {
     ahead: Option<Box<Ahead>>,
-    fills_cache: bool,
 }
 
 struct Ahead {
@@ -162,11 +159,6 @@ impl Ahead {
 }
 
 impl Fetcher {
-    /// A fetcher for values that may be read again soon.
-    pub fn caching() -> Self {
-        Self { ahead: None, fills_cache: true }
-    }
-
     /// The value that a key has in a snapshot, given what is stored there.
     #[inline]
     pub fn resolve(
@@ -189,11 +181,7 @@ impl Fetcher {
         stub: Bytes,
         upcoming: Upcoming<'_>,
     ) -> Result<Bytes, StorageError> {
-        let cache = snapshot.fetch_cache();
-        let cached = |key: &[u8], stub: &[u8]| cache?.get(tree, key, stub);
-        let fetched = self.ahead.as_ref().and_then(|ahead| ahead.get(key, &stub));
-        // The cache is asked last, because a hit marks its entry as used again.
-        if let Some(value) = fetched.or_else(|| cached(key, &stub)) {
+        if let Some(value) = self.ahead.as_ref().and_then(|ahead| ahead.get(key, &stub)) {
             return Ok(value);
         }
         let new = || Box::new(Ahead { values: HashMap::new(), keys_max: AHEAD_KEYS_MIN });
@@ -209,21 +197,12 @@ impl Fetcher {
             if bytes > FETCH_BYTES_MAX {
                 break;
             }
-            match cached(&other, &stub) {
-                // The cache may evict it before it is needed.
-                Some(value) => drop(ahead.values.insert(other, (stub, value))),
-                None => wanted.push((other, stub)),
-            }
+            wanted.push((other, stub));
         }
         ahead.keys_max = (ahead.keys_max * 4).min(AHEAD_KEYS_MAX);
         let values = fetch_all(snapshot, tree, &mut wanted)?;
         for ((key, stub), value) in wanted.into_iter().zip(values) {
             let Some(value) = value else { continue };
-            if self.fills_cache
-                && let Some(cache) = cache
-            {
-                cache.insert(tree, &key, &stub, &value);
-            }
             ahead.values.insert(key, (stub, value));
         }
         ahead.get(key, &stub).ok_or(StorageError::Unreachable)
@@ -265,5 +244,5 @@ fn get_elsewhere(
     key: &[u8],
     stub: Bytes,
 ) -> Result<Bytes, StorageError> {
-    Fetcher::caching().fetch(snapshot, tree, key, stub, &|_| Ok(Vec::new()))
+    Fetcher::default().fetch(snapshot, tree, key, stub, &|_| Ok(Vec::new()))
 }

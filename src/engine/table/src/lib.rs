@@ -152,8 +152,8 @@ pub use local::{Classifier, FieldCensus, FieldKinds, VALUE_KINDS};
 pub use local::{CommitHook, Deferrals, NestedStatement, RebaseError, RowLock, RowModes};
 pub use local::{
     DrawnIdentity, IndexChange, IndexUpkeep, LocalShards, LocalShardsOptions, Savepoint, StatementWrites,
-    TableProblem, TableReport, Transaction, answer_scan, check_replacement, check_table, delete_sequences,
-    duplicate_key, observe_identities, primary_key_of, take_drawn_identities,
+    TableProblem, TableReport, Transaction, check_replacement, check_table, delete_sequences, duplicate_key,
+    observe_identities, primary_key_of, take_drawn_identities,
 };
 pub use merge::{MergeRules, Versions};
 pub use outbox::{LocalWrite, Outbox, Overwrite, PrepareOverwrite};

@@ -31,12 +31,6 @@ pub const SCAN_ROWS_MAX: usize = 8192;
 pub const SCAN_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Number of rows from which a repeated scan uses the column cache.
 pub const COLUMN_SCAN_ROWS_MIN: u64 = 10_000;
-/// Maximum number of documents that another server examines for one request of a scan.
-pub const REMOTE_SCAN_ROWS_MAX: usize = 65_536;
-/// Maximum size of these documents in bytes.
-pub const REMOTE_SCAN_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// Size of the results in bytes after which it answers, unless the query's batches are larger.
-pub const REMOTE_RESULT_BYTES: usize = 1024 * 1024;
 /// Number of documents that an index build processes in one storage batch.
 pub const INDEX_BUILD_ROWS_MAX: usize = 256;
 /// Size of documents in bytes after which an index build begins another storage batch.

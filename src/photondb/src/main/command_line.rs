@@ -370,20 +370,13 @@ pub struct ServeArguments {
     #[arg(long, value_name = "NAME", env = "PHOTONDB_STATEFUL_SET")]
     pub stateful_set: Option<String>,
 
-    /// Keep the shards of each table at similar sizes, and their replicas evenly on all servers with the same tags. Set
-    /// this for all servers of a cluster
-    #[arg(long, env = "PHOTONDB_AUTO_REBALANCE", value_parser = FalseyValueParser::new())]
-    pub auto_rebalance: bool,
-
-    /// Make each shard a Raft group of its own when `tableCreate` or `reconfigure` asks for several, as if they had
-    /// `partition: "key"`. Set this for all servers of a cluster
-    #[arg(long, env = "PHOTONDB_PARTITION_SHARDS", value_parser = FalseyValueParser::new())]
-    pub partition_shards: bool,
-
-    /// If this server founds a cluster, make the shards of its tables partitions, and let it heal and balance their
-    /// replicas by itself. The cluster stores this in the table `rethinkdb.cluster_config`
-    #[arg(long, env = "PHOTONDB_AUTOMATIC_SHARDING", value_parser = FalseyValueParser::new())]
+    /// If this server founds a cluster, let that heal, balance and split its partitions by itself. The cluster stores
+    /// this in the table `rethinkdb.cluster_config`
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true", action = clap::ArgAction::Set, env = "PHOTONDB_AUTOMATIC_SHARDING", value_parser = FalseyValueParser::new())]
     pub automatic_sharding: bool,
+
+    #[arg(long, alias = "partition-shards", hide = true, num_args = 0, default_missing_value = "", value_parser = replaced_by_automatic_sharding)]
+    auto_rebalance: Option<String>,
 
     #[command(flatten)]
     pub regions: crate::serve::region_arguments::RegionArguments,
@@ -562,6 +555,12 @@ impl FromStr for Bind {
                 .map_err(|_| format!("`{other}` is not an address; use one such as 192.168.1.5, or `all`")),
         }
     }
+}
+
+fn replaced_by_automatic_sharding(_: &str) -> Result<String, &'static str> {
+    Err(
+        "--auto-rebalance and --partition-shards are gone. Leave them out: shards are always partitions, and --automatic-sharding, which is on by default, balances them",
+    )
 }
 
 fn parse_timeout(text: &str) -> Result<std::time::Duration, &'static str> {

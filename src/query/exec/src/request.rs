@@ -100,11 +100,6 @@ pub trait SystemTables: Send + Sync {
         false
     }
 
-    /// Whether tables with several shards are partitioned, unless their query says otherwise.
-    fn partitions_shards(&self) -> bool {
-        false
-    }
-
     /// Repairs the partitions of a table that have no quorum. Returns whether there are any. May block.
     fn repair_partitions(
         &self,

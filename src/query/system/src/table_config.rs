@@ -5,7 +5,7 @@ use std::sync::Arc;
 use photondb_base::{Clock, DatabaseId, IdentifierFormat, SystemClock, TableId};
 use photondb_catalog::{
     Database, Definition, FORMER_COLUMNS, NEXT_IDENTITIES, Permission, Scope, ShardConfig, State, SyncEdit,
-    Table, TableEdit, TableOptions, TimeToLive, TimersEdit, ViewRule, WriteAcks, implied_partition,
+    Table, TableEdit, TableOptions, TimeToLive, TimersEdit, ViewRule, WriteAcks,
 };
 use photondb_datum::{Datum, Text};
 use photondb_exec::{DeclarationTarget, SystemWrite};
@@ -128,6 +128,7 @@ impl TableConfig {
             replicas: defaults.replicas,
             placement: Some(shards),
             partition: row.partition,
+            implies_partition: write.new.get("partition").is_none(),
             write_acks: row.write_acks.unwrap_or_default(),
             data: row.data,
             ttl: row.ttl,
@@ -196,7 +197,7 @@ impl TableConfig {
             write_acks: row.write_acks.filter(|acks| *acks != table.write_acks),
             shards: row
                 .shards
-                .filter(|shards| !ShardConfig::have_same_servers(shards, &state.placement(table))),
+                .filter(|shards| !ShardConfig::have_same_servers(shards, &state.listed_shards(table))),
             partition: (row.partition != table.partitioning.by).then_some(row.partition),
             data: (row.data != table.data).then_some(row.data),
             ttl: (row.ttl.as_ref() != ttl).then_some(row.ttl),
@@ -398,14 +399,13 @@ fn check_flush_interval(specified: Option<Datum>) -> Result<(), ReqlError> {
     }
 }
 
-/// With automatic sharding, a table whose row gets several shards is partitioned.
+/// The setting `partition` of an existing table whose row lacks it, as the rows that RethinkDB's tools write do.
 fn implied_by_shards(
     state: &State,
     table: Option<&Table>,
     shards: Option<&[ShardConfig]>,
 ) -> Option<PartitionBy> {
-    let had_one = table.is_none_or(|table| table.shards.len() == 1);
-    let is_implied =
-        state.automatic_sharding().is_some() && had_one && shards.is_some_and(|shards| shards.len() > 1);
-    is_implied.then(|| implied_partition(table.is_some_and(|table| table.declarations().is_per_user())))
+    let (table, shards) = table.zip(shards)?;
+    let is_unchanged = ShardConfig::have_same_servers(shards, &state.listed_shards(table));
+    if is_unchanged { table.partitioning.by } else { state.partition_for(table, shards.len(), false) }
 }

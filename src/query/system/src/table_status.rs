@@ -1,7 +1,7 @@
 //! `table_status`: whether tables are available, on which servers, and what their rollups leave out.
 //!
 //! A table is available as long as there is a leader, and the connected servers have all of its documents between them.
-//! Unless it has several shards, each of them has all.
+//! Unless it is partitioned, each of them has all.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -52,7 +52,11 @@ fn describe(sources: &Sources, state: &State, table: &Table, format: IdentifierF
         ("id", Datum::string(table.id.to_string())),
         ("name", Datum::String(table.name.clone())),
     ];
-    fields.extend(Availability::of(sources, state, table).fields(state, format));
+    let availability = Availability::of(sources, state, table);
+    fields.extend(availability.fields(state, format));
+    if !availability.is_divided {
+        fields.extend(state.whole_copy_reason(table).map(|reason| ("whole_copy", Datum::string(reason))));
+    }
     if !table.rollups.is_empty() {
         let rollups = table.rollups.iter().map(|rollup| describe_rollup(sources, state, table, rollup));
         fields.push(("rollups", Datum::array(rollups)));
@@ -102,6 +106,7 @@ pub struct Availability {
     is_divided: bool,
 }
 
+#[derive(Clone)]
 struct Shard {
     /// `None` if the majority or some documents are lost.
     primary: Option<ServerId>,
@@ -116,10 +121,13 @@ impl Availability {
     /// Determines it for a table.
     pub fn of(sources: &Sources, state: &State, table: &Table) -> Self {
         let stored = sources.cluster.shards(state, table).unwrap_or_else(|| former_shards(sources, table));
-        let mut stored = stored.into_iter();
-        let is_divided = (stored.len() > 1 || table.partitioning.by.is_some()) && state.members().len() > 1;
+        // A single state is that of a whole copy.
+        let count = stored.len();
+        let mut stored = stored.into_iter().cycle();
+        let is_divided = (count > 1 || table.partitioning.by.is_some()) && state.members().len() > 1;
         let shard = |config: &ShardConfig| Shard::of(state, config, &stored.next().unwrap_or_default());
-        Self { shards: state.placement(table).iter().map(shard).collect(), is_divided }
+        let groups: Vec<_> = state.placement(table).iter().map(shard).collect();
+        Self { shards: table.for_each_shard(&groups), is_divided }
     }
 
     /// Whether only servers that cannot be reached have some of the documents.

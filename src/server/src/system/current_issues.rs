@@ -140,7 +140,7 @@ fn single_copy(
     const KIND: &str = "single_copy";
     availability.has_single_copy().then(|| {
         let description = format!(
-            "Some shards of table `{}.{}` have a single replica, so their documents are lost if its server is. To keep more copies, reconfigure the table with `shards: {}` and `replicas: {}`.", state.database_name(table), table.name, table.shards.len(), if table.partitioning.by.is_some() { 3 } else { 2 }
+            "Some shards of table `{}.{}` have a single replica, so their documents are lost if its server is. To keep more copies, reconfigure the table with `shards: {}` and `replicas: 3`.", state.database_name(table), table.name, table.shard_count()
         );
         let info = [("db", database_label(state, table, format)), ("table", table_label(table, format))];
         let id = Uuid::new_v5(&Uuid::from_u128(table.id.0), KIND.as_bytes());

@@ -311,11 +311,6 @@ impl SystemTables for SystemCatalog {
         self.sources.process.peers().is_some_and(|peers| peers.is_repaired())
     }
 
-    fn partitions_shards(&self) -> bool {
-        self.sources.catalog.state().automatic_sharding().is_some()
-            || self.sources.process.peers().is_some_and(|peers| peers.partitions_shards())
-    }
-
     fn repair_partitions(&self, table: &Table, may_erase: bool, is_dry_run: bool) -> Result<bool, ReqlError> {
         inline_budget::before_waiting().map_err(|error| ReqlError::internal(error.to_string()))?;
         self.sources

@@ -6,6 +6,7 @@ mod claims;
 mod comparison;
 mod definitions;
 mod feeds;
+mod growth;
 mod isolation;
 mod restarts;
 mod single_writes;

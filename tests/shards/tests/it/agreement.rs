@@ -2,32 +2,22 @@
 
 use std::env;
 
-use photondb::{Database, DatabaseOptions, OpenError};
+use photondb::DatabaseOptions;
 use photondb_differential::{World, judge_seed};
 
 /// Number of queries; `PHOTONDB_DIFFERENTIAL_QUERIES` sets another one.
 const QUERIES: u64 = 300;
 
 #[test]
-#[ignore = "long run"]
 fn evicted_tables_agree_with_arrays() {
-    compare(&|options| photondb_shards::open_evicted(options).map(|(database, _)| database));
-}
-
-#[test]
-fn cached_tables_agree_with_arrays() {
-    compare(&|options| {
-        photondb_shards::open_with_cache(options, Some(16 << 20)).map(|(database, _)| database)
-    });
-}
-
-fn compare(open: &dyn Fn(&DatabaseOptions) -> Result<Database, OpenError>) {
     let queries = env::var("PHOTONDB_DIFFERENTIAL_QUERIES");
     let queries = queries.map_or_else(
         |_| photondb_sample::size(100, QUERIES, "queries"),
         |queries| queries.parse().expect("a number of queries"),
     );
-    let world = World::opened_by(open).expect("databases are filled");
+    let open =
+        |options: &DatabaseOptions| photondb_shards::open_evicted(options).map(|(database, _)| database);
+    let world = World::opened_by(&open).expect("databases are filled");
     let mut answered = 0;
     for seed in 1..=queries {
         match judge_seed(&world, seed) {

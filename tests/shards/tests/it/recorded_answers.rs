@@ -20,10 +20,7 @@ const ONLY_VARIABLE: &str = "PHOTONDB_CONFORMANCE_ONLY";
 fn server_without_replicas_answers_as_recorded() {
     let (database, calls) = photondb_shards::open_evicted(&DatabaseOptions::in_memory()).expect("a database");
     replay(&database);
-    assert!(
-        calls.fetches.load(Ordering::Relaxed) > 0 && calls.scans.load(Ordering::Relaxed) > 0,
-        "{calls:?}"
-    );
+    assert!(calls.fetches.load(Ordering::Relaxed) > 0, "{calls:?}");
 }
 
 fn selection() -> String {

@@ -54,13 +54,14 @@ impl World {
         let table = state.table_by_id(id).ok_or("no table")?;
         let replicas = Replicas::by_tag(request.iter().map(|(zone, count)| ((*zone).into(), *count)))
             .with_primary_tag(Some(request[0].0.into()));
-        let Ok(chosen) = self.catalog.shards(Some(table), count, &replicas) else { return Ok(()) };
 
         // A table of 0.1.5 has no request.
         let is_old = request.len() > 1 && self.random.below(3) == 0;
-        let current = table.partitioning.by.map_or(&[][..], |_| &table.shards);
-        let shards =
-            if is_old { chosen } else { state.shared_shards(table.database, chosen, &replicas, current) };
+        let chosen = match is_old {
+            true => self.catalog.shards(Some(table), count, &replicas),
+            false => state.place_partitions(table.database, Some(table), count, &replicas),
+        };
+        let Ok(shards) = chosen else { return Ok(()) };
         let edit = TableEdit {
             shards: Some(shards),
             partition: Some(Some(PartitionBy::Key)),

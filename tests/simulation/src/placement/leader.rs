@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use photondb_base::{GroupId, Random, TableId};
-use photondb_catalog::{PartitionStep, ReplicaMoves, ServerId};
+use photondb_catalog::{PartitionStep, ServerId};
 use photondb_protocol::placement::{
     GroupReport, Healer, Member, MoveOrder, MoveSchedule, Observation, Reason, ServerReport, begin_move,
     follow_settings,
@@ -42,7 +42,7 @@ impl World {
     }
 
     pub(super) fn lead(&mut self) -> Checked {
-        follow_settings(&self.catalog, &ReplicaMoves::default())?;
+        follow_settings(&self.catalog, &[])?;
         self.move_tables()?;
         self.follow_catalog();
 
@@ -60,7 +60,8 @@ impl World {
         }
 
         self.follow_catalog();
-        self.check_round(&round.moves)
+        self.check_round(&round.moves)?;
+        self.convert_and_split(&observation)
     }
 
     fn move_tables(&mut self) -> Checked {

@@ -1,4 +1,5 @@
-//! Simulates placement: servers join, restart and are destroyed, zones fail, disks are too small, and tables are reconfigured.
+//! Simulates placement: servers join, restart and are destroyed, zones fail, disks are too small, and tables are
+//! reconfigured, converted and split.
 //!
 //! The catalog and the steps of the root's leader are the product's. A group is reduced to its members and the progress of its
 //! copies, and the copy of a table to its duration. The checks use these, not what the leader believes.
@@ -6,6 +7,7 @@
 mod checks;
 mod events;
 mod leader;
+mod regrouping;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -74,6 +76,10 @@ pub struct PlacementSummary {
     pub handed_over: u64,
     /// Tables that were copied to other groups.
     pub copied_tables: u64,
+    /// Tables whose ranges have become partitions.
+    pub converted: u64,
+    /// Times that a table has got more partitions by itself.
+    pub splits: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -120,6 +126,8 @@ struct World {
     groups: BTreeMap<GroupId, RaftGroup>,
     /// The replicas that each table has asked for, first those in the zone of its primaries.
     requests: BTreeMap<TableId, Vec<(&'static str, usize)>>,
+    /// The sizes of the tables that grow.
+    sizes: BTreeMap<TableId, u64>,
     leader: Leader,
     summary: PlacementSummary,
 }
@@ -176,17 +184,24 @@ impl World {
             servers: BTreeMap::new(),
             groups: BTreeMap::new(),
             requests: BTreeMap::new(),
+            sizes: BTreeMap::new(),
             leader: Leader::default(),
             summary: PlacementSummary::default(),
         };
         world.add_server(LEADERS_TAG, Disk::Sound)?;
         let mut sharding = AutomaticSharding::default();
         sharding.heal_after = std::time::Duration::from_secs(HEAL_AFTER);
+        if level == LEVEL {
+            sharding.split_above_bytes = Some(GROUP_BYTES);
+        }
         drop(world.catalog.edit().set_sharding(Some(sharding))?);
 
         world.add_missing_servers()?;
         world.note_members();
         world.create_tables()?;
+        if seed.is_multiple_of(2) && level == LEVEL {
+            world.create_range_table()?;
+        }
         Ok(world)
     }
 
@@ -236,6 +251,7 @@ impl World {
                 server.down.take_if(|(_, returns_at)| *returns_at <= self.round);
             }
             self.note_members();
+            self.grow_tables();
             self.advance_groups();
 
             let version = self.catalog.state().version();
@@ -251,7 +267,8 @@ impl World {
                 busy_at = self.round;
             }
         }
-        self.check_rest()
+        self.check_rest()?;
+        self.check_regrouped()
     }
 
     /// What the root knows about its members.

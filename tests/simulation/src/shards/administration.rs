@@ -53,7 +53,7 @@ impl World {
         }
     }
 
-    fn commit_map(&mut self) {
+    pub(super) fn commit_map(&mut self) {
         let mut batch = Batch::new();
         self.map.put(&mut batch);
         self.commit(batch);
@@ -140,12 +140,10 @@ impl World {
             self.wires.cut_off.lock().insert(self.any_server());
         }
         if let Err(error) = sharding.gather_documents() {
-            sharding.resume_eviction();
             self.summary.failed_repairs += 1;
             return if self.wires.cut_off.lock().is_empty() { Err(error.into()) } else { Ok(()) };
         }
         self.remove(|server| server != id);
-        sharding.resume_eviction();
         self.move_replicas(|server| server != id, id);
         self.summary.repairs += 1;
         Ok(())

@@ -1,11 +1,12 @@
-//! Simulates the sharding of a table, with the code of `photondb-sharding` that real servers run.
+//! Simulates a table with ranges of keys until its conversion, with the code of `photondb-sharding` that real servers run.
 //!
 //! Raft is replaced by a list of committed changes, which each server applies at its own pace. A server that is behind may
-//! have to copy another one's data instead, as if the log had been shortened. So a document that is evicted too early is
-//! lost, and the last check finds that.
+//! have to copy another one's data instead, as if the log had been shortened. From time to time, all servers evict documents as
+//! the last release does. At the end, each server must get a whole copy.
 
 mod administration;
 mod feeds;
+mod last_release;
 mod network;
 mod server;
 
@@ -76,8 +77,6 @@ struct World {
     leaving: Option<u128>,
     /// Whether servers and the network fail. Otherwise, every read must succeed.
     has_failures: bool,
-    /// Whether reads fill the cache, which can hide that a replica has lost an old version.
-    has_cache: bool,
     summary: ShardSummary,
 }
 
@@ -98,7 +97,6 @@ pub fn run_shards(seed: u64) -> Result<ShardSummary, String> {
         map: ShardMap { table: TABLE, tree: DOCUMENTS, shards },
         leaving: None,
         has_failures: seed.is_multiple_of(2),
-        has_cache: seed.is_multiple_of(3),
         summary: ShardSummary::default(),
     };
     match world.run() {
@@ -125,6 +123,9 @@ impl World {
     fn run(&mut self) -> Outcome {
         (0..3).try_for_each(|_| self.add_server())?;
         for _ in 0..ROUNDS {
+            if self.is_likely(15) {
+                self.evict()?;
+            }
             self.administer()?;
             if self.has_failures {
                 self.fail()?;
@@ -142,11 +143,30 @@ impl World {
         self.work(true)?;
         self.check_feeds()?;
         (self.has_failures, self.leaving) = (false, None);
+        self.map.shards = vec![Shard { start: Bytes::new(), replicas: Vec::new() }];
+        self.commit_map();
         for _ in 0..SETTLING_ROUNDS {
             self.work(true)?;
             self.report()?;
         }
         self.check()
+    }
+
+    /// Does nothing unless all replicas have reported that they have the newest documents.
+    fn evict(&mut self) -> Outcome {
+        if !self.wires.cut_off.lock().is_empty() || self.leaving.is_some() {
+            return Ok(());
+        }
+        self.work(true)?;
+        self.report()?;
+        self.check_feeds()?;
+
+        if self.servers.values().all(|server| server.sharding.is_complete().unwrap_or_default()) {
+            for server in self.servers.values() {
+                last_release::evict(server.stored.as_ref(), &self.map, server.id)?;
+            }
+        }
+        Ok(())
     }
 
     fn is_likely(&self, percent: u64) -> bool {
@@ -259,7 +279,7 @@ impl World {
         let index = index_of(snapshot)?;
         for (key, versions) in &self.versions {
             let expected = versions.range(..=index).next_back().and_then(|(_, value)| value.clone());
-            let mut fetcher = if self.has_cache { Fetcher::caching() } else { Fetcher::default() };
+            let mut fetcher = Fetcher::default();
             let resolve = |stored| fetcher.resolve(snapshot, DOCUMENTS, key, stored, &|_| Ok(Vec::new()));
             match snapshot.get(DOCUMENTS, key)?.map(resolve).transpose() {
                 Err(StorageError::Unreachable)
@@ -282,7 +302,7 @@ impl World {
         Ok(())
     }
 
-    /// Checks that nothing is lost, and that each server has exactly the documents of its shards.
+    /// Checks that nothing is lost, and that each server has all documents.
     fn check(&mut self) -> Outcome {
         let ids: Vec<u128> = self.servers.keys().copied().collect();
         for id in &ids {
@@ -293,7 +313,7 @@ impl World {
                 else {
                     continue;
                 };
-                if is_stub(&stored) == self.map.shards[self.map.shard_of(key)].is_on(*id) {
+                if is_stub(&stored) {
                     return Err(
                         format!("server {id} stores {stored:?} for {key:?}, with {:?}", self.map).into()
                     );

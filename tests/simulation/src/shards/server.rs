@@ -26,6 +26,8 @@ pub(super) struct Server {
     pub(super) id: u128,
     pub(super) disk: SimulatedDisk,
     pub(super) sharding: Arc<Sharding>,
+    /// The engine below sharding.
+    pub(super) stored: Arc<dyn Engine>,
     engine: Arc<ShardedEngine>,
     /// Sends the changes that the server applies to its feed.
     pub(super) tables: LocalShards,
@@ -43,8 +45,9 @@ impl Server {
         clock: &Arc<ManualClock>,
         wires: &Arc<Wires>,
     ) -> Result<Self, Box<dyn Error>> {
+        let stored: Arc<dyn Engine> = open(&disk, clock)?;
         let sharding = Sharding::open(ShardingOptions {
-            engine: open(&disk, clock)?,
+            engine: Arc::clone(&stored),
             network: Arc::new(Port { own: id, wires: Arc::clone(wires) }),
             evaluator: Arc::new(NoFunctions),
             clock: Arc::clone(clock) as _,
@@ -60,6 +63,7 @@ impl Server {
             id,
             disk,
             feed: Feed::open(&tables, index_of(engine.snapshot().as_ref())?)?,
+            stored,
             engine,
             tables,
             sharding,

@@ -4,6 +4,7 @@
 
 pub(crate) mod moves;
 mod placement;
+mod regrouping;
 mod repair;
 
 use std::collections::BTreeMap;
@@ -14,7 +15,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use photondb_base::progress::Work;
 use photondb_base::{GroupId, TableId};
-use photondb_catalog::{CatalogError, ReplicaMoves, ServerId};
+use photondb_catalog::{CatalogError, ServerId};
 use photondb_protocol::coordinator;
 use photondb_protocol::placement::{Healer, MoveOrder, MoveSchedule, follow_settings};
 
@@ -44,6 +45,8 @@ pub(crate) struct Director {
     healer: Mutex<Healer>,
     /// The groups that should replace a replica, and cannot.
     blocked_healings: Mutex<BTreeMap<GroupId, Work>>,
+    /// The tables that should be converted or split, and lack the room.
+    blocked_tables: Mutex<BTreeMap<TableId, Work>>,
     leaving: Mutex<BTreeMap<ServerId, Instant>>,
     /// When each group was first seen with a member that it is giving up.
     replacing_since: Mutex<BTreeMap<GroupId, Instant>>,
@@ -62,6 +65,7 @@ impl Director {
             schedule: Mutex::default(),
             healer: Mutex::default(),
             blocked_healings: Mutex::default(),
+            blocked_tables: Mutex::default(),
             leaving: Mutex::default(),
             replacing_since: Mutex::default(),
             begun,
@@ -75,6 +79,7 @@ impl Director {
         self.has_ended.store(true, Ordering::Release);
         std::mem::take(&mut *self.moves.lock()).values().for_each(|running| running.cancel());
         self.blocked_healings.lock().clear();
+        self.blocked_tables.lock().clear();
     }
 
     pub(crate) fn round(self: &Arc<Self>, peers: &Arc<Peers>) {
@@ -91,6 +96,9 @@ impl Director {
             if let Err(error) = self.heal_and_balance(peers) {
                 tracing::debug!(%error, "a replica cannot be moved");
             }
+            if let Err(error) = self.convert_and_split(peers) {
+                tracing::debug!(%error, "a table cannot be converted or split");
+            }
         }
     }
 
@@ -104,11 +112,7 @@ impl Director {
     fn place(self: &Arc<Self>, peers: &Arc<Peers>) -> Result<(), CatalogError> {
         let catalog = &self.root.catalog;
         let leaving = self.leaving();
-        // Automatic sharding balances by itself, a few replicas at a time.
-        let balances =
-            self.root.balances && leaving.is_empty() && catalog.state().automatic_sharding().is_none();
-        let replica_moves = ReplicaMoves { balances, leaving };
-        follow_settings(catalog, &replica_moves)?;
+        follow_settings(catalog, &leaving)?;
 
         // `end` cancels all attempts that began before it has taken this lock.
         let mut moves = self.moves.lock();
@@ -116,7 +120,7 @@ impl Director {
             return Ok(());
         }
         let mut schedule = self.schedule.lock();
-        for order in schedule.step(&catalog.state(), &replica_moves.leaving, now()) {
+        for order in schedule.step(&catalog.state(), &leaving, now()) {
             match order {
                 MoveOrder::Begin { table, destination, shares_targets } => {
                     let running = moves.entry(table).or_insert_with(|| RunningMove::new(catalog, table));

@@ -9,6 +9,7 @@ use photondb_base::GroupId;
 use photondb_base::progress::{Subject, WorkKind};
 use photondb_catalog::{CatalogError, ServerId, ShardConfig, State};
 use photondb_protocol::placement::{self, Observation, Obstacle, Round, ServerReport};
+use photondb_table::TableSizes;
 
 use super::Director;
 use crate::blocking::now;
@@ -30,6 +31,11 @@ pub struct ReplicaMoveStatus {
     pub to: ServerId,
     /// The time since this leader has noticed the move.
     pub duration: Duration,
+}
+
+/// The estimated size of rows with their index entries.
+pub(super) fn stored_bytes(sizes: &TableSizes) -> u64 {
+    sizes.document_bytes + INDEX_ENTRY_BYTES * sizes.index_entries
 }
 
 /// The members of a group that the catalog no longer names.
@@ -119,7 +125,7 @@ impl Director {
     }
 }
 
-fn observe(peers: &Peers, state: &State) -> Observation {
+pub(super) fn observe(peers: &Peers, state: &State) -> Observation {
     let mut observation = Observation { now: now(), ..Observation::default() };
     for server in state.servers() {
         // This server cannot tell what was before its own start.
@@ -135,10 +141,7 @@ fn observe(peers: &Peers, state: &State) -> Observation {
             votes: member.votes,
             is_ready: member.is_ready,
         });
-        let sizes = report
-            .figures
-            .iter()
-            .map(|(_, sizes)| sizes.document_bytes + INDEX_ENTRY_BYTES * sizes.index_entries);
+        let sizes = report.figures.iter().map(|(_, sizes)| stored_bytes(sizes));
         observation
             .groups
             .insert(*group, placement::GroupReport { members: members.collect(), bytes: sizes.sum() });

@@ -378,13 +378,20 @@ impl Merged {
         {
             TableError::check_cancelled()?;
             let peers = &self.lease.peers;
+
+            // The table may have been copied to other groups, as when it splits.
+            let state = peers.env.root_state();
+            let layout = state.and_then(|state| state.table_by_id(bookmark.table.id)?.partitioning.layout());
+            let Some(layout) = layout else { break };
+            bookmark.table.layout = layout;
+
             let view = View::new(peers, bookmark.kind, peers.env.root_snapshot());
             match Self::open(&view, &bookmark.table, op, bookmark.is_aggregate, None) {
                 Ok(rest) => {
                     *self = Self { bookmark: self.bookmark.take(), ..rest };
                     return Ok(());
                 }
-                Err(TableError::Conflict) => error = TableError::Conflict,
+                Err(passing @ (TableError::Conflict | TableError::Moved)) => error = passing,
                 Err(error) => return Err(error),
             }
             peers.blocking(|| std::thread::sleep(RESUMPTION_PAUSE));

@@ -352,12 +352,7 @@ impl Server {
         );
         let tables = Arc::new(tables.with_partitions(Arc::new(router)));
         let catalog = open_catalog(&engine, &tables);
-        let database = RootLeader {
-            catalog: Arc::clone(&catalog),
-            engine,
-            tables: Arc::clone(&tables),
-            balances: false,
-        };
+        let database = RootLeader { catalog: Arc::clone(&catalog), engine, tables: Arc::clone(&tables) };
         groups.set_director(Some(leader.get_or_init(|| database).clone()));
         groups.wake();
         Self { root, catalog, tables, groups, folder }

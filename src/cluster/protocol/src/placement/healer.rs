@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use photondb_base::GroupId;
-use photondb_catalog::{Catalog, CatalogError, PartitionStep, ReplicaMoves, ServerId, ShardConfig, State};
+use photondb_catalog::{Catalog, CatalogError, PartitionStep, ServerId, ShardConfig, State};
 use photondb_storage::Poison;
 
 use super::Observation;
@@ -99,18 +99,18 @@ fn shards_after(state: &State, set: &Set<'_>, next: ReplicaMove) -> Vec<ShardCon
 fn relieve_settings(catalog: &Catalog, cluster: &Cluster<'_>) -> Result<(), CatalogError> {
     let state = cluster.state;
     let lost = cluster.with_presence(Presence::Lost).map(|(id, _)| id);
-    let mut moves = ReplicaMoves { leaving: lost.collect(), balances: false };
-    if !moves.leaving.is_empty() {
+    let mut leaving: Vec<_> = lost.collect();
+    if !leaving.is_empty() {
         for table in state.tables().filter(|table| table.is_on_all_servers()) {
-            catalog.move_replicas(table.id, &moves)?;
+            catalog.move_replicas(table.id, &leaving)?;
         }
     }
 
     // The groups of a move that is under way are healed like any others.
-    moves.leaving.extend(cluster.servers.iter().filter(|(_, it)| it.room_bytes.is_none()).map(|(id, _)| *id));
-    for table in state.partitioned_tables().filter(|_| !moves.leaving.is_empty()) {
+    leaving.extend(cluster.servers.iter().filter(|(_, it)| it.room_bytes.is_none()).map(|(id, _)| *id));
+    for table in state.partitioned_tables().filter(|_| !leaving.is_empty()) {
         if table.partitioning.by.is_some() && table.partitioning.moving.is_none() && state.is_moving(table) {
-            catalog.move_replicas(table.id, &moves)?;
+            catalog.move_replicas(table.id, &leaving)?;
         }
     }
     Ok(())

@@ -8,12 +8,14 @@
 //! * No server receives more than [`COPIES_PER_SERVER_MAX`] copies at once, and the cluster no more than [`COPIES_MAX`]. Healing
 //!   counts only its own copies, and does not wait for tables that move.
 //! * Nothing is balanced while a server is away, because it probably returns with its replicas.
+//! * A table is only converted or split while no other one is being copied, and if the disks have room for it.
 //! * Each balancing move makes the cluster more even, so they come to an end.
 
 mod attraction;
 mod cluster;
 mod healer;
 mod planner;
+mod regrouping;
 mod schedule;
 mod settings;
 mod votes;
@@ -27,6 +29,7 @@ use photondb_catalog::ServerId;
 pub use self::attraction::{Attraction, Distances, Traffic};
 pub use self::healer::{Healer, Round};
 pub use self::planner::{COPIES_MAX, COPIES_PER_SERVER_MAX, Obstacle, Reason, ReplicaMove};
+pub use self::regrouping::{RangeCondition, Regrouped, regroup};
 pub use self::schedule::{MoveOrder, MoveSchedule};
 pub use self::settings::{Destination, begin_move, follow_settings, has_majority};
 pub use self::votes::vote_to_suspend;

@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use photondb_base::{GroupId, TableId};
-use photondb_catalog::{
-    Catalog, CatalogError, GroupSet, PartitionStep, ReplicaMoves, ServerId, ShardConfig, State, Table,
-};
+use photondb_catalog::{Catalog, CatalogError, GroupSet, PartitionStep, ServerId, ShardConfig, State, Table};
 use photondb_table::{PartitionBy, TableError};
 
 /// Where a table should be. `None` is the root.
@@ -27,16 +25,16 @@ pub fn has_majority(shard: &ShardConfig, counts: impl Fn(ServerId) -> bool) -> b
 
 /// Takes servers that leave out of the settings of tables. Then, if all tables of a set agree on other servers, Raft changes its
 /// members, and no table has to be copied.
-pub fn follow_settings(catalog: &Catalog, moves: &ReplicaMoves) -> Result<(), CatalogError> {
+pub fn follow_settings(catalog: &Catalog, leaving: &[ServerId]) -> Result<(), CatalogError> {
     for table in catalog.state().partitioned_tables() {
-        catalog.move_replicas(table.id, moves)?;
+        catalog.move_replicas(table.id, leaving)?;
     }
 
     let state = catalog.state();
     let mut wishes = BTreeMap::<GroupId, Option<Vec<ShardConfig>>>::new();
     for table in state.partitioned_tables() {
         for set in table.partitioning.sets() {
-            let wish = wished_servers(&state, table, set, &moves.leaving);
+            let wish = wished_servers(&state, table, set, leaving);
             let agreed = wishes.entry(set.first).or_insert_with(|| wish.clone());
             if *agreed != wish {
                 *agreed = None;

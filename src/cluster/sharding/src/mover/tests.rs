@@ -2,16 +2,15 @@
 
 use std::sync::Arc;
 
-use photondb_base::{ManualClock, TableId};
+use photondb_base::ManualClock;
+use photondb_storage::stub::stub_of;
 use photondb_storage::{Batch, Engine, MemoryEngine};
-use photondb_table::{Evaluator, IndexFunction, RowError, Shard, WriteHook};
+use photondb_table::{Evaluator, IndexFunction, RowError, WriteHook};
 
 use super::*;
 use crate::sharding::{CallSize, Network, ShardingOptions};
 
 const TREE: TreeId = TreeId(20);
-const REPLICA: u128 = 1;
-const OTHER: u128 = 2;
 
 struct Offline;
 
@@ -52,7 +51,7 @@ impl Evaluator for NoFunctions {
 fn sharding() -> Arc<Sharding> {
     let engine = Arc::new(MemoryEngine::new());
     let mut batch = Batch::new();
-    batch.put(TREE, "key", "current");
+    batch.put(TREE, "key", stub_of(b"current"));
     engine.commit(batch).unwrap();
 
     let options = ShardingOptions {
@@ -69,48 +68,16 @@ fn all_keys() -> KeySet {
     KeySet::range(Bytes::new(), None)
 }
 
-fn evict(sharding: &Sharding, server: u128, ranges: &KeySet, version: &str) -> Result<(), StorageError> {
-    let shards = vec![Shard { start: Bytes::new(), replicas: vec![REPLICA] }];
-    let map = ShardMap { table: TableId(1), tree: TREE, shards };
-    sharding.store_stubs(&map, server, ranges, vec![("key".into(), stub_of(version.as_bytes()))])
-}
-
 fn stored(sharding: &Sharding) -> Option<Bytes> {
     sharding.engine.snapshot().get(TREE, b"key").unwrap()
 }
 
 #[test]
-fn a_wrong_eviction_stops_the_engine() {
-    for (server, ranges, version, promise) in [
-        (REPLICA, all_keys(), "current", "a replica keeps"),
-        (OTHER, KeySet::default(), "current", "listed ranges"),
-        (OTHER, all_keys(), "earlier", "its own stub"),
-    ] {
-        let sharding = sharding();
-        assert!(evict(&sharding, server, &ranges, version).is_err());
-        assert!(sharding.engine.poison().broken().unwrap().promise().contains(promise));
-        assert_eq!(stored(&sharding).unwrap(), "current");
-    }
-}
-
-#[test]
 fn a_wrong_backfill_stops_the_engine() {
     let sharding = sharding();
-    evict(&sharding, OTHER, &all_keys(), "current").unwrap();
 
     let fetched = (("key".into(), stub_of(b"current")), Some("earlier".into()));
     assert!(sharding.store_documents(TREE, &all_keys(), [fetched].into_iter()).is_err());
     assert!(sharding.engine.poison().broken().unwrap().promise().contains("its own stub"));
     assert_eq!(stored(&sharding), Some(stub_of(b"current")));
-}
-
-#[test]
-fn a_tree_that_is_dropped_during_an_eviction_stays_empty() {
-    let sharding = sharding();
-    let mut batch = Batch::new();
-    batch.drop_tree(TREE);
-    sharding.apply(batch).unwrap();
-
-    evict(&sharding, OTHER, &all_keys(), "current").unwrap();
-    assert_eq!(stored(&sharding), None);
 }

@@ -1,4 +1,4 @@
-//! Automatic sharding: the setting with which shards are partitions, and the cluster places their replicas by itself.
+//! Automatic sharding: the setting with which the cluster heals, balances and splits partitions by itself.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use photondb_datum::{Datum, DatumRef};
 use photondb_table::PartitionBy;
 
 use super::Result;
-use super::checks::{GROUPS_PER_SERVER_MAX, is_root_database};
+use super::checks::is_root_database;
 use super::servers::DEFAULT_REPLICAS;
 use crate::catalog::{Applied, CatalogEditor};
 use crate::codec::FORMAT_VERSION_ORDINARY_PARTITIONS;
@@ -18,6 +18,10 @@ use crate::{CatalogError, Server, State, Table};
 
 const HEAL_AFTER: &str = "heal_after_secs";
 const DEFAULT_SHARDS: &str = "default_shards";
+const SPLIT_ABOVE: &str = "split_above_mb";
+/// Healing copies a whole partition, so this limits the time for which a group lacks a replica.
+const SPLIT_ABOVE_BYTES_DEFAULT: u64 = 8 << 30;
+const MEGABYTE: f64 = (1 << 20) as f64;
 /// A server that restarts or changes its pod is back long before.
 const HEAL_AFTER_DEFAULT: Duration = Duration::from_secs(300);
 /// After a shorter absence, the other servers may not even have noticed it.
@@ -31,11 +35,17 @@ pub struct AutomaticSharding {
     pub heal_after: Duration,
     /// The partitions of a new table that names no number of shards. With `None`, such a table is in the root.
     pub default_shards: Option<usize>,
+    /// The average size of its partitions above which a table gets twice as many. With `None`, it never does.
+    pub split_above_bytes: Option<u64>,
 }
 
 impl Default for AutomaticSharding {
     fn default() -> Self {
-        Self { heal_after: HEAL_AFTER_DEFAULT, default_shards: None }
+        Self {
+            heal_after: HEAL_AFTER_DEFAULT,
+            default_shards: None,
+            split_above_bytes: Some(SPLIT_ABOVE_BYTES_DEFAULT),
+        }
     }
 }
 
@@ -48,9 +58,11 @@ impl AutomaticSharding {
                 HEAL_AFTER => parsed.heal_after = parse_delay(&value)?,
                 DEFAULT_SHARDS if value.is_null() => {}
                 DEFAULT_SHARDS => parsed.default_shards = Some(parse_shards(&value)?),
+                SPLIT_ABOVE if value.is_null() => parsed.split_above_bytes = None,
+                SPLIT_ABOVE => parsed.split_above_bytes = Some(parse_size(&value)?),
                 _ => {
                     return Err(format!(
-                        "Unexpected key `{name}`: automatic sharding has `{HEAL_AFTER}` and `{DEFAULT_SHARDS}`."
+                        "Unexpected key `{name}`: automatic sharding has `{HEAL_AFTER}`, `{DEFAULT_SHARDS}` and `{SPLIT_ABOVE}`."
                     ));
                 }
             }
@@ -58,12 +70,26 @@ impl AutomaticSharding {
         Ok(parsed)
     }
 
-    /// Its fields in `cluster_config`, and its stored form.
+    /// Its fields in `cluster_config`.
     pub fn describe(self) -> Datum {
-        Datum::object([
+        Datum::object(self.fields())
+    }
+
+    /// Its stored form. The last release refuses unknown fields, so the one that it lacks is left out if it has its default.
+    pub(crate) fn record(self) -> Datum {
+        let is_default = self.split_above_bytes == Some(SPLIT_ABOVE_BYTES_DEFAULT);
+        Datum::object(self.fields().into_iter().filter(|(name, _)| *name != SPLIT_ABOVE || !is_default))
+    }
+
+    fn fields(self) -> [(&'static str, Datum); 3] {
+        [
             (DEFAULT_SHARDS, self.default_shards.map_or(Datum::Null, |count| Datum::Number(count as f64))),
             (HEAL_AFTER, Datum::Number(self.heal_after.as_secs_f64())),
-        ])
+            (
+                SPLIT_ABOVE,
+                self.split_above_bytes.map_or(Datum::Null, |bytes| Datum::Number(bytes as f64 / MEGABYTE)),
+            ),
+        ]
     }
 
     pub(crate) fn read(record: DatumRef<'_>) -> Result<Self> {
@@ -78,6 +104,13 @@ fn parse_delay(value: &Datum) -> std::result::Result<Duration, String> {
             "`{HEAL_AFTER}` must be a number of seconds, at least {HEAL_AFTER_SECONDS_MIN}; got {}.",
             value.print()
         )
+    })
+}
+
+fn parse_size(value: &Datum) -> std::result::Result<u64, String> {
+    let bytes = value.as_number().map(|megabytes| (megabytes * MEGABYTE) as u64);
+    bytes.filter(|bytes| *bytes > 0).ok_or_else(|| {
+        format!("`{SPLIT_ABOVE}` must be null, or a positive number of megabytes; got {}.", value.print())
     })
 }
 
@@ -109,7 +142,7 @@ pub fn implied_partition(is_per_user: bool) -> PartitionBy {
 }
 
 impl CatalogEditor<'_> {
-    /// Turns automatic sharding on, or off with `None`. Existing tables keep their kind of shards.
+    /// Turns automatic sharding on, or off with `None`.
     pub fn set_sharding(&self, sharding: Option<AutomaticSharding>) -> Result<Applied<()>> {
         Ok(self.execute(Command::SetSharding(sharding))?.map(|_, _| ()))
     }
@@ -119,26 +152,15 @@ pub(crate) fn set_automatic(edit: &mut Edit, sharding: Option<AutomaticSharding>
     if sharding.is_some() {
         edit.state.require_format(FORMAT_VERSION_ORDINARY_PARTITIONS);
     }
-    let default_shards = |sharding: Option<AutomaticSharding>| sharding?.default_shards;
-    if let Some(shards) =
-        default_shards(sharding).filter(|new| Some(*new) != default_shards(edit.state.sharding))
-    {
-        check_default_shards(&edit.state, shards)?;
+    if sharding.is_some_and(|sharding| sharding.split_above_bytes != Some(SPLIT_ABOVE_BYTES_DEFAULT)) {
+        if !edit.state.is_upgraded() {
+            let message = format!("`{SPLIT_ABOVE}` can be set when the upgrade of the cluster is finished.");
+            return Err(CatalogError::Partitions(message));
+        }
+        edit.state.require_format(crate::codec::FORMAT_VERSION_SHARED_GROUPS);
     }
 
     edit.state.sharding = sharding;
-    Ok(())
-}
-
-/// Refuses a default with which no table could be created.
-fn check_default_shards(state: &State, shards: usize) -> Result<()> {
-    let servers = state.servers().count();
-    let shards_max = GROUPS_PER_SERVER_MAX * servers / servers.min(DEFAULT_REPLICAS);
-    if shards > shards_max {
-        return Err(CatalogError::Partitions(format!(
-            "`{DEFAULT_SHARDS}` can be at most {shards_max} in this cluster, because a server can have {GROUPS_PER_SERVER_MAX} Raft groups."
-        )));
-    }
     Ok(())
 }
 

@@ -1,20 +1,16 @@
 //! What partitioned tables cannot have.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use photondb_base::GroupId;
 use photondb_table::{PartitionBy, TableType};
 
 use super::Result;
+use super::fitting::GROUPS_PER_SERVER_MAX;
 use super::servers::group_counts;
 use crate::codec::FORMAT_VERSION_ORDINARY_PARTITIONS;
 use crate::command::Edit;
 use crate::staging::is_staged;
-use crate::{AUTH_DATABASE, CatalogError, ShardConfig, State, TREE_DATABASE, Table};
-
-/// Maximum number of groups on one server. Each has its own threads and files.
-pub(super) const GROUPS_PER_SERVER_MAX: usize = 32;
+use crate::{AUTH_DATABASE, CatalogError, State, TREE_DATABASE, Table};
 
 /// The databases of accounts, Firebase, FluxionDB and Redis.
 const ROOT_DATABASES: [&str; 4] = [AUTH_DATABASE, TREE_DATABASE, "fluxion", "keys"];
@@ -44,7 +40,12 @@ fn check_tables(old: &State, new: &State) -> Result<()> {
         let targets = table.rollups.iter().filter_map(|rollup| new.table(&database, &rollup.rule.into).ok());
         for table in targets.chain([table]).filter(|table| table.partitioning.is_used()) {
             if let Some(feature) = root_feature(new, table) {
-                return Err(refusal(new, table, &format!("{feature} not possible across partitions")));
+                let advice = "To keep the table on every server, reconfigure it with `partition: null` and without tags";
+                return Err(refusal(
+                    new,
+                    table,
+                    &format!("{feature} not possible across partitions. {advice}"),
+                ));
             }
             check_owners(new, table)?;
         }
@@ -63,7 +64,7 @@ fn replica_count(table: &Table) -> usize {
 }
 
 /// Something that only the tables of the root can have.
-fn root_feature(state: &State, table: &Table) -> Option<&'static str> {
+pub(super) fn root_feature(state: &State, table: &Table) -> Option<&'static str> {
     let is_stream = matches!(table.declarations().table_type, Some(TableType::Stream { .. }));
     let features = [
         (
@@ -109,22 +110,11 @@ fn needs_newer_format(table: &Table) -> bool {
 }
 
 fn check_group_count(state: &State) -> Result<()> {
-    let tables = || state.partitioned_tables().filter(|table| table.partitioning.by.is_some());
-    let homes = tables()
-        .filter_map(|table| table.partitioning.home.as_ref().filter(|home| home.shards == table.shards));
-    let homes: BTreeMap<GroupId, &[ShardConfig]> =
-        homes.map(|home| (home.first, home.shards.as_slice())).collect();
-    let mut sets: Vec<&[ShardConfig]> = homes.into_values().collect();
-    for table in tables() {
-        // Near the limit, a table shares any set with its shards.
-        if !sets.contains(&table.shards.as_slice()) {
-            sets.push(table.shards.as_slice());
-        }
-    }
+    let sets = state.planned_sets(None);
     match group_counts(sets.into_iter()).into_values().max().filter(|count| *count > GROUPS_PER_SERVER_MAX) {
         None => Ok(()),
         Some(count) => Err(CatalogError::Partitions(format!(
-            "A server would have {count} Raft groups, and the limit is {GROUPS_PER_SERVER_MAX}. Use more servers, or fewer shards for the table or in `default_shards`. Tables can share their groups if they have the same shards and replicas."
+            "A server would have {count} Raft groups, and the limit is {GROUPS_PER_SERVER_MAX}. Tables can share their groups if they have the same replicas, so give this one those of another table, or add servers."
         ))),
     }
 }

@@ -54,7 +54,11 @@ impl CatalogChange {
 impl Table {
     fn in_root(&self) -> Self {
         Self {
-            partitioning: Partitioning { by: self.partitioning.by, ..Partitioning::default() },
+            partitioning: Partitioning {
+                by: self.partitioning.by,
+                listed: self.partitioning.listed,
+                ..Partitioning::default()
+            },
             ..self.clone()
         }
     }

@@ -6,7 +6,10 @@
 
 mod automatic;
 mod checks;
+mod fitting;
 mod gathering;
+mod regrouping;
+mod replicas;
 mod servers;
 mod steps;
 
@@ -21,6 +24,8 @@ pub use self::automatic::{AutomaticSharding, implied_partition};
 pub(crate) use self::automatic::{add_replicas, set_automatic};
 pub(crate) use self::checks::{check, check_branch};
 pub use self::gathering::{CatalogChange, PartitionedTrees, gather_partitions, gather_rows};
+pub use self::regrouping::Regrouping;
+pub(crate) use self::replicas::{move_replicas, rebalance};
 pub use self::steps::PartitionStep;
 pub(crate) use self::steps::{adopt_sets, apply, set_pending};
 use crate::codec::FORMAT_VERSION_PARTITIONS;
@@ -61,6 +66,8 @@ pub fn stored_state(snapshot: &dyn Snapshot) -> Result<Option<State>> {
 pub struct Partitioning {
     /// The setting `partition`.
     pub by: Option<PartitionBy>,
+    /// The number of shards that was asked for, if the table has fewer groups. These shards share the groups in turn.
+    pub listed: Option<usize>,
     /// The groups that have its rows. `None` for the root.
     pub home: Option<Arc<GroupSet>>,
     /// The move that is under way.
@@ -177,6 +184,7 @@ impl Partitioning {
                 self.moving.as_ref().map(|moving| ("attempt", Datum::Number(moving.attempt as f64))),
                 self.by.map(|by| ("by", by.name().into())),
                 self.home.as_ref().map(|home| ("home", home.record())),
+                self.listed.map(|count| ("listed", codec::whole(count as u64))),
                 (!self.pending.is_empty()).then(|| ("pending", pending())),
                 self.target().map(|target| ("target", target.record())),
                 Some(("version", Datum::Number(self.version as f64))),
@@ -206,6 +214,11 @@ impl Partitioning {
         Ok(Self {
             arrival: fields.find("arrival").map(arrival).transpose()?,
             pending,
+            listed: fields
+                .find("listed")
+                .map(|_| fields.whole("listed"))
+                .transpose()?
+                .map(|count| count as usize),
             by: fields.find("by").map(read_by).transpose()?,
             home: fields.find("home").map(GroupSet::read).transpose()?,
             moving: attempt.map(|attempt| Move { target, attempt }),
@@ -227,6 +240,16 @@ pub(crate) fn set(edit: &mut Edit, table: &mut Table, by: Option<PartitionBy>) -
         edit.batch.put(MARKER, b"used", []);
     }
     Ok(())
+}
+
+/// Gives a table its shards, after its setting `partition`.
+pub(crate) fn set_shards(edit: &mut Edit, table: &mut Table, shards: Vec<ShardConfig>) -> Result<()> {
+    crate::placement::check_shards(&shards)?;
+    edit.state.fit_shards(table, shards);
+    if table.partitioning.listed.is_some() {
+        edit.state.require_format(codec::FORMAT_VERSION_SHARED_GROUPS);
+    }
+    crate::shard_maps::follow_servers(edit, table)
 }
 
 impl State {

@@ -5,7 +5,11 @@ use std::sync::Arc;
 
 use photondb_base::{DatabaseId, GroupId};
 use photondb_datum::Text;
+use photondb_table::PartitionBy;
 
+use super::checks::root_feature;
+use super::{Result, implied_partition};
+use crate::placement::place;
 use crate::{DEFAULT_TAG, Replicas, ServerId, ShardConfig, Shortfall, State, Table};
 
 /// Beyond so many groups on a server, databases share theirs. That leaves room for tables with other shards and replicas.
@@ -23,6 +27,50 @@ pub(super) fn group_counts<'a>(sets: impl Iterator<Item = &'a [ShardConfig]>) ->
 }
 
 impl State {
+    /// What a table is partitioned by if a statement gives it shards and replicas, and does not say. Tags always imply partitions,
+    /// because the root is on every server. Several shards do so in a cluster, if the table can have them.
+    pub fn partition_for(&self, table: &Table, shards: usize, names_tags: bool) -> Option<PartitionBy> {
+        let is_implied = names_tags || shards > 1 && self.is_member && root_feature(self, table).is_none();
+        let implied = is_implied.then(|| implied_partition(table.declarations().is_per_user()));
+        table.partitioning.by.or(implied)
+    }
+
+    /// Why every server of a cluster stores all of a table, although it has several shards. `None` for other tables.
+    pub fn whole_copy_reason(&self, table: &Table) -> Option<String> {
+        if !self.is_member || table.partitioning.is_used() || table.shards.len() == 1 {
+            return None;
+        }
+        Some(match root_feature(self, table) {
+            Some(feature) => format!("Every server stores the whole table, because {feature} not possible across partitions."),
+            None => "Every server stores the whole table, because it is not partitioned. Reconfigure it without `partition: null` to divide it.".to_owned(),
+        })
+    }
+
+    /// Chooses the servers for the partitions of a new table of a database, or of an existing one.
+    ///
+    /// Two voting replicas survive no failure, so they get a third one if their tags have a further server.
+    pub fn place_partitions(
+        &self,
+        database: DatabaseId,
+        table: Option<&Table>,
+        count: usize,
+        replicas: &Replicas,
+    ) -> Result<Vec<ShardConfig>> {
+        let work = self.work_without(table);
+        let old = table.map(|table| self.placement(table));
+        let current =
+            table.filter(|table| table.partitioning.by.is_some()).map_or(&[][..], |table| &table.shards);
+        let placed = |replicas: &Replicas| {
+            let chosen = place(self, &work, old.as_deref(), count, replicas)?;
+            Ok(self.shared_shards(database, chosen, replicas, current))
+        };
+
+        // The errors are about what was asked for.
+        let asked = placed(replicas)?;
+        let with_three = replicas.with_third_voter().iter().find_map(|replicas| Result::ok(placed(replicas)));
+        Ok(with_three.unwrap_or(asked))
+    }
+
     /// The tables whose groups a table of a database should use if they fit, instead of new groups for some shards. Those of the
     /// database come first. The others only follow if a server would have too many groups.
     pub fn sharing_tables(&self, database: DatabaseId, shards: &[ShardConfig]) -> Vec<&Arc<Table>> {
@@ -56,7 +104,7 @@ impl State {
 
     /// Replaces the shards that were `chosen` for some replicas by those of one of the [sharing tables](Self::sharing_tables), if these
     /// fit as well. `current` are the shards that the table is meant to leave. The result keeps the [request](ShardConfig::request).
-    pub fn shared_shards(
+    fn shared_shards(
         &self,
         database: DatabaseId,
         chosen: Vec<ShardConfig>,

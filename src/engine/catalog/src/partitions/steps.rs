@@ -7,9 +7,8 @@ use photondb_base::platform::Instant;
 use photondb_base::{Cancel, GroupId, TableId};
 use photondb_table::{Arrival, ShardMap};
 
-use super::{GroupSet, Move, Partitioning, Result};
+use super::{GroupSet, Move, Partitioning, Regrouping, Result, regrouping};
 use crate::command::{Command, Edit};
-use crate::shard_maps::{self, Starts};
 use crate::tables::store;
 use crate::{Catalog, CatalogError, Index, ShardConfig, State, Table};
 
@@ -46,6 +45,8 @@ pub enum PartitionStep {
         /// Its new shards.
         after: Vec<ShardConfig>,
     },
+    /// Converts or splits a table, unless it has changed since it was in this state.
+    Regroup(Arc<Table>, Regrouping),
     /// Sets the [pending indexes](Partitioning::pending) of a table.
     SetPending(TableId, Vec<Arc<Index>>),
 }
@@ -155,6 +156,7 @@ pub(crate) fn apply(edit: &mut Edit, step: PartitionStep) -> Result<()> {
             change_set(edit, first, |set| set.shards.clone_from(&shards))
         }
         PartitionStep::Rearrange { first, before, after } => rearrange(edit, first, &before, &after)?,
+        PartitionStep::Regroup(table, regrouping) => regrouping::apply(edit, &table, regrouping)?,
         PartitionStep::SetPending(table, indexes) => set_pending(edit, table, indexes),
         PartitionStep::SetEpoch(group, epoch) => {
             change_set(edit, group, |set| set.epochs[(group.0 - set.first.0) as usize] = epoch)
@@ -182,7 +184,6 @@ fn end_move(edit: &mut Edit, id: TableId, version: Option<u64>) -> Result<()> {
         table.row_trees().for_each(|tree| edit.batch.drop_tree(tree));
         ShardMap::delete(&mut edit.batch, table.tree);
     }
-    shard_maps::update(edit, &table, Starts::Kept)?;
     store(edit, table);
     Ok(())
 }

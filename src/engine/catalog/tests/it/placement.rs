@@ -8,13 +8,13 @@ use std::sync::Arc;
 
 use photondb_base::IdentifierFormat;
 use photondb_catalog::{
-    CacheSetting, CatalogError, CatalogOptions, ClusterMember, LEVEL, OLDEST_LEVEL, ReplicaMoves, Replicas,
-    Rules, Server as Settings, ServerEdit, ServerId, ShardConfig, Shortfall, TableEdit, TableOptions,
-    stored_level, stored_server, stored_servers,
+    CacheSetting, CatalogError, CatalogOptions, ClusterMember, LEVEL, OLDEST_LEVEL, PartitionStep,
+    Regrouping, Replicas, Rules, Server as Settings, ServerEdit, ServerId, ShardConfig, Shortfall, Table,
+    TableEdit, TableOptions, stored_level, stored_server, stored_servers,
 };
 use photondb_datum::Text;
-use photondb_storage::{Engine, MemoryEngine};
-use photondb_table::{PartitionBy, ShardMap};
+use photondb_storage::{Batch, Engine, MemoryEngine};
+use photondb_table::{PartitionBy, Shard, ShardMap};
 
 use crate::support::{Server, open};
 
@@ -328,60 +328,149 @@ fn the_level_of_an_older_release_is_raised_without_waiting() {
     }
 }
 
-#[test]
-fn tables_with_several_shards_have_a_map() {
+fn upgraded_cluster() -> Server {
     let server = cluster();
-    let created = server.catalog.edit().create_table(
-        "test",
-        "t",
-        TableOptions { shards: 3, ..TableOptions::default() },
-    );
-    let table = created.unwrap().outcome.new.unwrap();
-    assert_eq!(mapped(&server), Some(table.shards.iter().map(|shard| vec![shard.primary.0]).collect()));
+    SERVERS.into_iter().for_each(|(name, ..)| upgrade(&server, name));
+    server.catalog.raise_level().unwrap();
+    server
+}
 
-    let shards = Some(table.shards[..1].to_vec());
-    server.catalog.edit().configure_table(table.id, TableEdit { shards, ..TableEdit::default() }).unwrap();
-    assert_eq!(mapped(&server), Some(vec![Vec::new()]), "a single shard is on all servers");
+/// Creates the table `t` with ranges, as the last release does.
+fn create_ranges(server: &Server, shards: Vec<ShardConfig>) -> Arc<Table> {
+    let options = TableOptions { placement: Some(shards), ..TableOptions::default() };
+    let table = server.catalog.edit().create_table("test", "t", options).unwrap().outcome.new.unwrap();
+    let range = |(number, shard): (usize, &ShardConfig)| Shard {
+        start: vec![b'a'; number].into(),
+        replicas: shard.replicas.iter().map(|server| server.0).collect(),
+    };
+    let mut batch = Batch::new();
+    ShardMap {
+        table: table.id,
+        tree: table.tree,
+        shards: table.shards.iter().enumerate().map(range).collect(),
+    }
+    .put(&mut batch);
+    server.engine.commit(batch).unwrap();
+    table
+}
+
+/// Does what `reconfigure` does for a new table. `tableCreate` would wait for its groups.
+fn create_shards(
+    server: &Server,
+    name: &str,
+    count: usize,
+    wanted: &str,
+) -> Result<Arc<Table>, CatalogError> {
+    let (id, wanted) = (server.create_table(name), replicas(wanted));
+    let state = server.catalog.state();
+    let table = state.table_by_id(id).unwrap();
+    let edit = TableEdit {
+        partition: Some(state.partition_for(table, count, wanted.names_tags())),
+        shards: Some(state.place_partitions(table.database, Some(table), count, &wanted)?),
+        ..TableEdit::default()
+    };
+    Ok(server.catalog.edit().configure_table(id, edit)?.outcome.new.unwrap())
+}
+
+#[test]
+fn the_end_of_an_upgrade_turns_healing_on() {
+    assert_eq!(cluster().catalog.state().automatic_sharding(), None);
+    assert!(upgraded_cluster().catalog.state().automatic_sharding().is_some());
+}
+
+#[test]
+fn converted_tables_survive_the_failures_that_their_ranges_have_survived() {
+    for (had, voters) in [("1", 1), ("2", 3), ("3", 3), ("west=2", 3), ("east=1 west-=1", 3)] {
+        let server = upgraded_cluster();
+        let table = create_ranges(&server, server.catalog.shards(None, 4, &replicas(had)).unwrap());
+        let conversion = server.catalog.state().conversion(&table).unwrap();
+        server
+            .catalog
+            .partition_step(PartitionStep::Regroup(Arc::clone(&table), conversion.clone()))
+            .unwrap();
+
+        let converted = server.catalog.state().table_by_id(table.id).cloned().unwrap();
+        assert_eq!(converted.partitioning.by, Some(PartitionBy::Key));
+        assert_eq!(
+            converted.shards.iter().map(|shard| shard.voting().count()).collect::<Vec<_>>(),
+            [voters; 4],
+            "{had}"
+        );
+        assert!(matches!(
+            server.catalog.partition_step(PartitionStep::Regroup(table, conversion)),
+            Err(CatalogError::Overtaken)
+        ));
+    }
+}
+
+#[test]
+fn a_whole_copy_is_one_range_on_all_servers() {
+    let server = upgraded_cluster();
+    let table = create_ranges(&server, server.catalog.shards(None, 3, &replicas("1")).unwrap());
+    server.catalog.partition_step(PartitionStep::Regroup(table, Regrouping::WholeCopies)).unwrap();
+    assert_eq!(mapped(&server), Some(vec![Vec::new()]));
+
     server.catalog.edit().drop_database("test").unwrap();
     assert_eq!(ShardMap::read_all(server.engine.snapshot().as_ref()).unwrap(), []);
 }
 
 #[test]
+fn two_replicas_get_a_third_one_within_their_tags() {
+    let server = upgraded_cluster();
+    for (number, (count, wanted, servers)) in
+        [(4, "2", 3), (4, "1", 1), (1, "west=2", 2), (2, "east=1 west=1", 3), (2, "east=1 west-=1", 2)]
+            .into_iter()
+            .enumerate()
+    {
+        let table = create_shards(&server, &format!("t{number}"), count, wanted).unwrap();
+        assert_eq!(table.partitioning.by, Some(PartitionBy::Key), "{wanted}");
+        assert!(
+            table.shards.iter().all(|shard| shard.replicas.len() == servers),
+            "{wanted}: {}",
+            print(&table.shards)
+        );
+    }
+}
+
+#[test]
+fn any_mix_of_shards_fits() {
+    for step in [1, 5, 27, 63] {
+        let server = upgraded_cluster();
+        for count in (0..64).map(|number| 1 + (number * step + 11) % 64) {
+            for (kind, wanted, servers) in [("a", "3", 3), ("b", "1", 1), ("c", "west=2", 2)] {
+                let table = create_shards(&server, &format!("{kind}{count}"), count, wanted);
+                let table =
+                    table.unwrap_or_else(|error| panic!("{count} of {wanted} with step {step}: {error}"));
+
+                let listed = server.catalog.state().listed_shards(&table);
+                assert_eq!(listed.len(), count);
+                assert!(listed.iter().all(|shard| shard.replicas.len() == servers));
+                assert!(kind != "c" || !print(&listed).contains('a'), "{}", print(&listed));
+            }
+        }
+
+        let state = open(Arc::clone(&server.engine), 2, as_member("a")).catalog.state();
+        assert_eq!(state.table("test", "a64").unwrap().shard_count(), 64);
+    }
+}
+
+#[test]
 fn replicas_move_away_from_servers_that_leave() {
-    let server = cluster();
-    SERVERS.into_iter().for_each(|(name, ..)| upgrade(&server, name));
-    server.catalog.raise_level().unwrap();
+    let server = upgraded_cluster();
     let shard = |replicas: &[u128]| ShardConfig {
         primary: ServerId(replicas[0]),
         replicas: replicas.iter().copied().map(ServerId).collect(),
         nonvoting: replicas.iter().skip(1).copied().map(ServerId).collect(),
         request: None,
     };
-    let placement = Some(vec![shard(&[2]), shard(&[2]), shard(&[3, 2]), shard(&[3, 2, 1])]);
-    let created = server.catalog.edit().create_table(
-        "test",
-        "t",
-        TableOptions { placement, ..TableOptions::default() },
-    );
-    let table = created.unwrap().outcome.new.unwrap().id;
-    let moved = |leaving: &[u128], balances| {
-        let moves = ReplicaMoves { leaving: leaving.iter().copied().map(ServerId).collect(), balances };
-        server.catalog.move_replicas(table, &moves).unwrap().then(|| mapped(&server).unwrap())
-    };
-    assert_eq!(moved(&[], true), None, "the servers have different tags");
-    // No other server can take the last replica.
-    assert_eq!(moved(&[2], false), Some(vec![vec![1], vec![1], vec![3, 1], vec![3, 2, 1]]));
-    assert_eq!(print(&server.catalog.state().table("test", "t").unwrap().shards[2..3]), "b:ba-a");
-    assert_eq!(moved(&[2], false), None);
+    let table = create_ranges(&server, vec![shard(&[2]), shard(&[2]), shard(&[3, 2]), shard(&[3, 2, 1])]).id;
+    let moved =
+        || server.catalog.move_replicas(table, &[ServerId(2)]).unwrap().then(|| mapped(&server).unwrap());
 
-    let tags = Some(settings("a").tags.into_iter().collect());
-    server
-        .catalog
-        .edit()
-        .configure_server(ServerId(2), ServerEdit { tags, ..ServerEdit::default() })
-        .unwrap();
-    assert_eq!(moved(&[], false), None);
-    assert_eq!(moved(&[], true), Some(vec![vec![2], vec![1], vec![3, 1], vec![3, 2, 1]]));
+    // No other server can take the last replica.
+    assert_eq!(moved(), Some(vec![vec![1], vec![1], vec![3, 1], vec![3, 2, 1]]));
+    assert_eq!(print(&server.catalog.state().table("test", "t").unwrap().shards[2..3]), "b:ba-a");
+    assert_eq!(moved(), None);
 }
 
 #[test]
@@ -402,9 +491,7 @@ fn partitions_keep_the_replicas_that_were_asked_for_each_tag() {
     let (catalog, wanted) = (&server.catalog, replicas("east=1 west-=1"));
     let table = server.create_table("t");
     let database = catalog.state().table_by_id(table).unwrap().database;
-    let place = |wanted: &Replicas| {
-        catalog.state().shared_shards(database, catalog.shards(None, 2, wanted).unwrap(), wanted, &[])
-    };
+    let place = |wanted: &Replicas| catalog.state().place_partitions(database, None, 2, wanted).unwrap();
     assert_eq!(place(&wanted)[0].request, None, "0.1.5 would drop it");
 
     SERVERS.into_iter().for_each(|(name, ..)| upgrade(&server, name));

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::TreeId;
 use photondb_datum::Text;
-use photondb_storage::{Engine, MemoryLoan, Snapshot, shared_cache};
+use photondb_storage::{Engine, MemoryLoan, shared_cache};
 
 use super::FieldPath;
 use super::chunk::Chunk;
@@ -102,11 +102,6 @@ impl ColumnCache {
     pub(crate) fn open(engine: &Arc<dyn Engine>, options: ColumnOptions) -> Arc<Self> {
         let create = || Arc::new(Self { engine: Arc::clone(engine), options, state: Mutex::default() });
         shared_cache(engine.snapshot().as_ref(), || Some(create())).unwrap_or_else(create)
-    }
-
-    /// The cache of the data in a snapshot, if one is open.
-    pub(crate) fn find(snapshot: &dyn Snapshot) -> Option<Arc<Self>> {
-        shared_cache(snapshot, || None)
     }
 
     pub(crate) fn statistics(&self) -> ColumnStatistics {

@@ -17,7 +17,7 @@ pub(crate) struct Documents {
 
 impl Documents {
     pub(crate) fn new(tree: TreeId) -> Self {
-        Self { tree, lookup: None, fetcher: Fetcher::caching() }
+        Self { tree, lookup: None, fetcher: Fetcher::default() }
     }
 
     pub(crate) fn tree(&self) -> TreeId {

@@ -2,7 +2,6 @@
 
 mod branch;
 mod build;
-mod cached_scan;
 mod census;
 mod change_log;
 mod check;
@@ -36,7 +35,6 @@ mod outdated;
 mod partitioned;
 mod position;
 mod recorder;
-mod remote_scan;
 mod replicated;
 mod rollup;
 mod row;
@@ -80,7 +78,6 @@ use self::expiry::Expirer;
 pub(crate) use self::index_walk::malformed;
 use self::materializer::Materializer;
 use self::position::Sweeper;
-pub use self::remote_scan::answer_scan;
 pub use self::row::{check_replacement, duplicate_key, primary_key_of};
 use self::scan::{Scan, cheapest};
 use self::served::Served;
@@ -155,7 +152,6 @@ impl LocalShards {
         let columns = ColumnCache::open(&engine, options.columns);
         let context = StreamContext {
             engine,
-            evaluator: evaluator.clone(),
             clock,
             snapshot_us_max,
             sweeper,

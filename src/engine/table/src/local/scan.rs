@@ -89,7 +89,7 @@ impl Scan {
     /// The next document. It is borrowed until the next call.
     ///
     /// A scan in the order of primary keys does not check for stubs, so that other tables do not pay for them. It fails at
-    /// one, as at any value that is not packed: see [`Scan::return_to_stub`].
+    /// one, as at any value that is not packed: see [`Scan::fetch_from_stub`].
     #[inline]
     pub(crate) fn next(&mut self, snapshot: &Arc<dyn Snapshot>) -> Result<Option<Row<'_>>, TableError> {
         if !matches!(self.path, Path::Primary(_)) {
@@ -116,12 +116,14 @@ impl Scan {
         self.primary_walk().filter(|walk| walk.direction() == Direction::Forward)
     }
 
-    /// If the scan has failed at a stub, makes that its next entry again. Returns the walk and the key.
-    pub(crate) fn return_to_stub(&mut self) -> Option<(&mut RangeWalk, Bytes)> {
-        let Path::Primary(walk) = &mut self.path else { return None };
-        let key = walk.last_stub()?;
-        walk.start_at(key.clone());
-        Some((walk, key))
+    /// If the scan has failed at a stub, continues there and fetches documents from now on. Returns whether it has.
+    #[cold]
+    pub(crate) fn fetch_from_stub(&mut self) -> bool {
+        let Path::Primary(walk) = &mut self.path else { return false };
+        let Some(key) = walk.last_stub() else { return false };
+        walk.start_at(key);
+        self.fetch_from_now_on();
+        true
     }
 
     /// Makes a scan in the order of primary keys fetch the documents of stubs.

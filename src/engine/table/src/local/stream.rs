@@ -8,25 +8,22 @@ use photondb_base::Clock;
 use photondb_base::LogPosition;
 use photondb_base::progress::Tracker;
 use photondb_datum::Datum;
-use photondb_storage::cold::has_cold_stubs;
 use photondb_storage::{Engine, Entries, Snapshot};
 
 use super::position::{Position, Sweeper};
-use super::remote_scan::RemoteScan;
 use super::scan::Scan;
 use super::table::OpenTable;
 use super::value_range::ValueRange;
 use crate::change::RemoteSubscribers;
 use crate::columns::{ColumnCache, ColumnRead, ColumnScan, Progress};
 use crate::error::TableError;
-use crate::function::{Evaluator, Flow, Program, RowMachine};
+use crate::function::{Flow, RowMachine};
 use crate::limits::{READ_PARTS_MAX, SCAN_BYTES_MAX, SCAN_ROWS_MAX};
 use crate::read::{Budget, ReadMode, ReadOp, ShardStream};
 
 /// State shared by all streams of a server.
 pub(crate) struct StreamContext {
     pub(crate) engine: Arc<dyn Engine>,
-    pub(crate) evaluator: Arc<dyn Evaluator>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) snapshot_us_max: u64,
     pub(crate) sweeper: Arc<Sweeper>,
@@ -77,11 +74,6 @@ pub(crate) struct LocalStream {
     /// The values that documents must have, if the scan finds others, too.
     values: Option<ValueRange>,
     machine: Option<Box<dyn RowMachine>>,
-    /// The program of the machine.
-    program: Option<Arc<dyn Program>>,
-    /// Whether other servers may run parts of the scan.
-    is_shared: bool,
-    remote: Option<Box<RemoteScan>>,
     columns: Option<ColumnScan>,
     watched: bool,
     /// The position of its first snapshot.
@@ -148,22 +140,7 @@ impl LocalStream {
         let position =
             Arc::new(Mutex::new(Position::new(scan, snapshot, pinned, context.clock.monotonic_us())));
         let machine = op.program.as_ref().map(|program| program.start());
-        // Other servers read their newest state.
-        let (program, is_shared) = (op.program.clone(), !pinned && values.is_none());
-        Self {
-            context,
-            table,
-            position,
-            values,
-            machine,
-            program,
-            is_shared,
-            remote: None,
-            columns,
-            watched: false,
-            begun_at,
-            mode: op.mode,
-        }
+        Self { context, table, position, values, machine, columns, watched: false, begun_at, mode: op.mode }
     }
 
     /// The snapshot for the next batch. Fails if the stream may not continue.
@@ -189,10 +166,7 @@ impl LocalStream {
         out: &mut Vec<Datum>,
     ) -> Result<bool, TableError> {
         let snapshot = self.snapshot(position)?;
-        if let Some(remote) = self.remote.as_mut().filter(|remote| remote.has_rows()) {
-            return Ok(remote.take(budget, out));
-        }
-        let (start, mut scanned) = (out.len(), 0);
+        let mut scanned = 0;
         let ended = match self.read_columns(&mut position.scan, snapshot.as_ref(), budget, out)? {
             Some(progress) => {
                 scanned = progress.rows;
@@ -205,14 +179,10 @@ impl LocalStream {
             }
         };
         self.table.rows_read.fetch_add(scanned as u64, Ordering::Relaxed);
-        let more = ended.or_else(|error| {
-            let bytes = out[start..].iter().map(Datum::packed_bytes).sum();
-            let left = Budget {
-                rows_max: budget.rows_max.saturating_sub(out.len() - start),
-                bytes_max: budget.bytes_max.saturating_sub(bytes),
-            };
-            self.continue_elsewhere(&mut position.scan, &snapshot, left, out, error)
-        })?;
+        let more = match ended {
+            Err(_) if position.scan.fetch_from_stub() => true,
+            ended => ended?,
+        };
         if !more && let Some(mut machine) = self.machine.take() {
             machine.finish(out)?;
         }
@@ -283,38 +253,6 @@ impl LocalStream {
             }
         }
     }
-
-    /// Returns the error of a scan, unless that has reached a stub. Then another server continues it for the next
-    /// documents, if possible. Otherwise, the scan fetches documents from now on. Returns whether more may follow.
-    #[cold]
-    fn continue_elsewhere(
-        &mut self,
-        scan: &mut Scan,
-        snapshot: &Arc<dyn Snapshot>,
-        budget: Budget,
-        out: &mut Vec<Datum>,
-        error: TableError,
-    ) -> Result<bool, TableError> {
-        let (walk, key) = scan.return_to_stub().ok_or(error)?;
-        // Each cold stub would end the part that another server runs.
-        if self.is_shared && !has_cold_stubs(snapshot.as_ref(), walk.tree())? {
-            let program = self.program.as_deref();
-            self.remote = self.remote.take().or_else(|| RemoteScan::new(program).map(Box::new));
-            if let Some(remote) = &mut self.remote
-                && let Some(scanned) =
-                    remote.run(snapshot, self.context.evaluator.as_ref(), walk, &key, budget)?
-            {
-                // The results for earlier documents must precede those of the other server.
-                if let Some(mut machine) = std::mem::replace(&mut self.machine, program.map(Program::start)) {
-                    machine.finish(out)?;
-                }
-                self.table.rows_read.fetch_add(scanned, Ordering::Relaxed);
-                return Ok(remote.take(budget, out));
-            }
-        }
-        scan.fetch_from_now_on();
-        Ok(true)
-    }
 }
 
 impl ShardStream for LocalStream {
@@ -352,8 +290,6 @@ impl ShardStream for LocalStream {
             return Ok(0);
         }
         let snapshot = self.snapshot(&mut position)?;
-        // The scan is already past the documents that another server has sent.
-        let received = self.remote.as_mut().map_or(0, |remote| remote.skip(n));
-        Ok(received + position.scan.skip(&snapshot, n - received)?)
+        position.scan.skip(&snapshot, n)
     }
 }

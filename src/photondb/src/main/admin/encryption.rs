@@ -230,7 +230,7 @@ fn convert(
 }
 
 /// The folders with a storage engine: the directory itself, and those of its cluster and its groups.
-fn engines(directory: &Path) -> Result<Vec<PathBuf>, CommandError> {
+pub(super) fn engines(directory: &Path) -> Result<Vec<PathBuf>, CommandError> {
     let mut folders = vec![directory.to_owned()];
     let mut unvisited = vec![directory.join(photondb_member::GROUPS_FOLDER), MemberFiles::folder(directory)];
     while let Some(folder) = unvisited.pop() {

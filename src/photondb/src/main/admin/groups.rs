@@ -118,8 +118,6 @@ pub fn move_table(
             let by = by.as_deref().or(current.by.as_str()).unwrap_or("key");
             (Settings { by: by.into(), shards: *shards }, counted(*shards, "group"))
         }
-        // A table that is sharded by ranges keeps its shards.
-        None if current.by.is_null() => (current.clone(), "the root group".to_owned()),
         None => (Settings { by: Datum::Null, shards: 1 }, "the root group".to_owned()),
     };
     if wanted.is_some() || target != current {

@@ -129,8 +129,18 @@ fn compact(arguments: &AdminArguments) -> Result<(), CommandError> {
     arguments.output.report(&sentence, &fields)
 }
 
-/// Compacts the data file. Returns its size before and after, in bytes.
-fn compact_directory(data: &Path, keys: Option<&KeyRing>) -> Result<(u64, u64), CommandError> {
+/// Compacts the data files of a server and of its groups. Returns their size before and after, in bytes.
+fn compact_directory(directory: &Path, keys: Option<&KeyRing>) -> Result<(u64, u64), CommandError> {
+    let (mut before, mut after) = compact_engine(directory, keys)?;
+    for folder in encryption::engines(directory)?.iter().filter(|folder| *folder != directory) {
+        let sizes = compact_engine(folder, keys)?;
+        before += sizes.0;
+        after += sizes.1;
+    }
+    Ok((before, after))
+}
+
+fn compact_engine(data: &Path, keys: Option<&KeyRing>) -> Result<(u64, u64), CommandError> {
     let fail = |source: StorageError| CommandError::Open {
         directory: data.to_owned(),
         source: OpenError::Storage(source),

@@ -50,8 +50,6 @@ pub fn options(
         return Ok(None);
     }
     let mut options = ClusterOptions {
-        auto_rebalance: arguments.auto_rebalance,
-        partition_shards: arguments.partition_shards,
         automatic_sharding: arguments.automatic_sharding,
         secret_file: arguments.cluster_secret_file.clone(),
         leader_tag: arguments.regions.leader_tag.clone(),

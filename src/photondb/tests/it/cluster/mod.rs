@@ -7,12 +7,15 @@ mod fluxion;
 mod group_tools;
 mod https;
 mod kubernetes_api;
+#[path = "../../../../../tests/simulation/src/shards/last_release.rs"]
+mod last_release;
 mod maintenance;
 mod membership;
 mod partitions;
 mod pods;
 #[path = "../../../../../tests/support/src/port.rs"]
 pub mod port;
+mod ranges;
 mod repair;
 mod returning;
 mod rivals;

@@ -102,7 +102,7 @@ fn group_without_a_quorum_blocks_neither_a_start_nor_the_feeds_of_other_keys() {
 fn rebalance_gives_partitions_to_a_new_server() {
     let folder = TempDir::new().expect("a folder");
     let [mut ann, mut bob] = ["ann", "bob"].map(|name| Server::new(folder.path(), name));
-    ann.start(&[]);
+    ann.start(&["--automatic-sharding=false"]);
     for table in ["orders", "items"] {
         run(&ann, &format!("r.tableCreate('{table}', {{partition: 'key', shards: 2, replicas: 1}})"));
         run(&ann, &format!("r.table('{table}').insert(r.range(50).map(id => ({{id: id}})))"));
@@ -121,14 +121,13 @@ fn rebalance_gives_partitions_to_a_new_server() {
     assert_eq!(rebalance(), "0");
 
     run(&ann, "r.tableCreate('plain')");
-    let warnings = |table: &str| {
-        run(
-            &ann,
-            &format!("r.table('{table}').reconfigure({{shards: 2, replicas: 1}})('warnings').default([])"),
-        )
+    let warnings = |options: &str| {
+        run(&ann, &format!("r.table('plain').reconfigure({{{options}}})('warnings').default([])"))
     };
-    assert!(warnings("plain").contains("runs all writes"));
-    assert_eq!(warnings("orders"), "[]");
+    assert!(
+        warnings("shards: 2, replicas: 1, partition: null").contains("Every server stores the whole table")
+    );
+    assert_eq!(warnings("shards: 2, replicas: 1"), "[]");
 }
 
 #[test]

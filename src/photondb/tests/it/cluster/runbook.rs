@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
+use super::ranges::{divide, divide_as_configured};
 use super::returning::copy_folder;
-use super::shards::{ask, assert_same_documents_in, create, run, shard};
+use super::shards::{ask, assert_same_documents_in, create, run};
 use super::{PROGRAM, Server, port, refusal, tool, try_request, wait, wait_for_line, wait_until_ready};
 
 const PAGE: &str = include_str!("../../../../../docs/guide/runbook.md");
@@ -25,7 +26,7 @@ struct Guide {
 
 impl Guide {
     /// With a table in three shards, and the same documents in the table `whole`.
-    fn new(replicas: u32) -> Self {
+    fn new(replicas: usize) -> Self {
         let folder = TempDir::new().expect("a folder");
         let mut servers = NAMES.map(|name| Server::new(folder.path(), name));
         let [first, others @ ..] = &mut servers;
@@ -33,7 +34,7 @@ impl Guide {
         [TABLE, "whole"].into_iter().for_each(|table| create(first, table));
         others.iter_mut().for_each(|server| server.join(first));
         wait_until_ready(first, 3);
-        shard(first, TABLE, 3, replicas);
+        divide(&mut servers, &[TABLE], 3, replicas);
         Self { servers, folder }
     }
 
@@ -314,7 +315,11 @@ fn shards_are_only_given_up_on_request_and_can_be_handed_back() {
 fn documents_that_a_stale_survivor_has_missed_are_imported() {
     let mut guide = Guide::new(3);
     let shard = "{primary_replica: 'one', replicas: ['one']}";
-    run(&guide.servers[0], &format!("r.table('ticks').config().update({{shards: [{shard}, {shard}]}})"));
+    run(
+        &guide.servers[0],
+        &format!("r.table('ticks').config().update({{shards: [{shard}, {shard}], partition: null}})"),
+    );
+    divide_as_configured(&mut guide.servers, &[TABLE]);
     let shards = "r.db('rethinkdb').table('replication').orderBy('name')('shards')";
     wait("the move", || (run(&guide.servers[0], shards) == "[2,0,0]").then_some(()));
     guide.servers[1].kill();

@@ -1,4 +1,4 @@
-//! Tables whose shards are stored on different servers.
+//! Tables with ranges of keys, between the upgrade of their servers and their conversion.
 
 use std::path::Path;
 use std::process::Command;
@@ -10,6 +10,7 @@ use photondb_datum::Datum;
 use photondb_datum::json::to_string;
 use tempfile::TempDir;
 
+use super::ranges::divide;
 use super::{PROGRAM, Server, cluster, refusal, term, tool, wait, wait_until_ready};
 
 const ROWS: u32 = 600;
@@ -40,31 +41,25 @@ pub(super) fn create(server: &Server, table: &str) {
     }
 }
 
-/// Waits until the connected servers have so many complete shards together.
+/// Waits until the connected servers have at least so many complete shards together.
 fn wait_for_copies(server: &Server, copies: u32) {
     let query = "r.db('rethinkdb').table('replication').filter(row => row('state').ne('unreachable'))('shards').reduce((a, b) => a.add(b))";
     wait(&format!("{copies} copies of shards"), || {
-        (ask(server, query) == Ok(copies.to_string())).then_some(())
+        (ask(server, query).ok()?.parse::<u32>().ok()? >= copies).then_some(())
     });
 }
 
-/// Reconfigures `t`, and waits until its documents have moved.
-fn reconfigure(server: &Server, shards: u32, replicas: u32) {
-    shard(server, "t", shards, replicas);
+/// Gives `t` partitions, and waits until its documents have moved.
+fn partition(server: &Server, shards: u32, replicas: u32) {
+    run(server, &format!("r.table('t').reconfigure({{shards: {shards}, replicas: {replicas}}})"));
+    run(server, "r.table('t').wait()");
 }
 
-/// Reconfigures the only table with shards, and waits until its documents have moved.
-pub(super) fn shard(server: &Server, table: &str, shards: u32, replicas: u32) {
-    run(server, &format!("r.table('{table}').reconfigure({{shards: {shards}, replicas: {replicas}}})"));
-    run(server, &format!("r.table('{table}').wait()"));
-    wait_for_copies(server, shards * replicas);
-}
-
-/// Three servers with the table `t` in shards, and the same documents in the table `whole`.
-pub(super) fn sharded(folder: &Path, shards: u32, replicas: u32) -> [Server; 3] {
-    let servers = cluster(folder);
+/// Three servers with the table `t` in ranges, and the same documents in the table `whole`.
+pub(super) fn sharded(folder: &Path, shards: usize, replicas: usize) -> [Server; 3] {
+    let mut servers = cluster(folder);
     ["t", "whole"].into_iter().for_each(|table| create(&servers[0], table));
-    reconfigure(&servers[0], shards, replicas);
+    divide(&mut servers, &["t"], shards, replicas);
     servers
 }
 
@@ -76,32 +71,6 @@ pub(super) fn assert_same_documents(server: &Server) {
 pub(super) fn assert_same_documents_in(server: &Server, table: &str) {
     let all = |table| run(server, &format!("r.table('{table}').orderBy({{index: 'id'}}).coerceTo('array')"));
     assert_eq!(all(table), all("whole"), "at {}", server.name);
-}
-
-#[test]
-#[ignore = "long run; needs a cluster"]
-fn repeated_scans_of_long_shards_see_every_write() {
-    let folder = TempDir::new().expect("a folder");
-    let servers = cluster(folder.path());
-    run(&servers[0], "r.tableCreate('t')");
-    // Each shard is long enough for the column cache, and has groups of leaves without stubs.
-    let document = format!("{{id: n, n: n.mod(4), text: '{}'}}", "filler ".repeat(40));
-    for start in (0..24_000).step_by(2000) {
-        run(
-            &servers[0],
-            &format!("r.table('t').insert(r.range({start}, {}).map(n => ({document})))", start + 2000),
-        );
-    }
-    reconfigure(&servers[0], 2, 1);
-    for (round, server) in servers.iter().cycle().take(6).enumerate() {
-        assert_eq!(run(server, "r.table('t').sum('n')"), (36_000 + 200 * round).to_string());
-        assert_eq!(
-            run(server, "r.table('t').filter({n: 100}).coerceTo('array').count()"),
-            (2 * round).to_string()
-        );
-        let changed = [1000, 22_000].map(|id| id + 4 * round);
-        run(server, &format!("r.table('t').getAll(r.args({changed:?})).update({{n: 100}})"));
-    }
 }
 
 #[test]
@@ -158,7 +127,7 @@ fn queries_are_answered_as_without_shards() {
     ] {
         compare(&servers[2], query);
     }
-    reconfigure(&servers[1], 2, 2);
+    partition(&servers[1], 2, 2);
     servers.iter().for_each(assert_same_documents);
 }
 
@@ -281,31 +250,14 @@ fn only_replica_is_waited_for_or_erased() {
 
 #[test]
 #[ignore = "long run; needs a cluster"]
-fn replicas_move_when_servers_leave_and_join() {
+fn replicas_move_when_servers_leave() {
     let folder = TempDir::new().expect("a folder");
-    let [mut ann, mut bob, mut eve] = sharded(folder.path(), 6, 1);
+    let [ann, bob, mut eve] = sharded(folder.path(), 6, 1);
     assert!(tool(&eve, &["leave", "--yes"]).status.success());
     eve.kill();
     assert_same_documents(&bob);
     let loads = "r.table('t').config()('shards').group('primary_replica').count().ungroup()('reduction')";
     assert_eq!(run(&ann, loads), "[3,3]");
-    for server in [&mut ann, &mut bob] {
-        server.stop();
-        server.start(&["--auto-rebalance"]);
-    }
-    wait_until_ready(&ann, 2);
-    let mut new = Server::new(folder.path(), "new");
-    new.join(&ann);
-    wait("the new placement", || (run(&ann, loads) == "[2,2,2]").then_some(()));
-    run(&ann, "r.table('t').wait()");
-    wait_for_copies(&ann, 6);
-    assert_same_documents(&new);
-
-    // All of these belong to the last shard.
-    run(&ann, "r.table('t').insert(r.range(600, 12000).map(id => ({id: id})))");
-    // The leader may rebalance during the insert. The rest then stays in the last shard, up to 1.5 times its share.
-    let is_even = "r.table('t').info()('doc_count_estimates').do(sizes => sizes.sum().eq(12000).and(sizes.max().le(3000)))";
-    wait("shards of similar sizes", || (run(&bob, is_even) == "true").then_some(()));
 }
 
 #[test]
@@ -317,7 +269,7 @@ fn servers_that_lack_their_shards_have_not_caught_up() {
     assert!(has_caught_up("120"));
     eve.kill();
     let shards = "r.range(3).map(n => ({primary_replica: 'ann', replicas: ['ann']})).coerceTo('array')";
-    run(&bob, &format!("r.table('t').config().update({{shards: {shards}}})"));
+    run(&bob, &format!("r.table('t').config().update({{shards: {shards}, partition: null}})"));
     // A read at this server waits until it has applied that change.
     run(&ann, "r.table('whole').count()");
     assert!(!has_caught_up("1"));
@@ -331,19 +283,19 @@ fn servers_that_lack_their_shards_have_not_caught_up() {
 #[ignore = "long run"]
 fn backfills_are_jobs() {
     let folder = TempDir::new().expect("a folder");
-    let [ann, bob, _eve] = sharded(folder.path(), 3, 1);
+    let mut servers = sharded(folder.path(), 3, 1);
     let jobs = "r.db('rethinkdb').table('jobs').filter({type: 'backfill'})";
     let is_described = "job => job('info').do(info => r.and(info('table').eq('t'), info('progress').lt(1), job('servers').eq([info('destination_server'), info('source_server')]), info('source_server').ne(info('destination_server'))))";
     // A short backfill can pass unnoticed.
     wait("a backfill", || {
-        reconfigure(&ann, 3, 1);
-        run(&ann, "r.table('t').reconfigure({shards: 3, replicas: 3})");
-        let descriptions = run(&bob, &format!("{jobs}.map({is_described}).distinct()"));
+        divide(&mut servers, &["t"], 3, 1);
+        run(&servers[0], "r.table('t').reconfigure({shards: 3, replicas: 3, partition: null})");
+        let descriptions = run(&servers[1], &format!("{jobs}.map({is_described}).distinct()"));
         assert!(!descriptions.contains("false"), "{descriptions}");
+        run(&servers[0], "r.table('t').wait()");
         descriptions.contains("true").then_some(())
     });
-    run(&ann, "r.table('t').wait()");
-    assert_eq!(run(&bob, &format!("{jobs}.count()")), "0");
+    assert_eq!(run(&servers[1], &format!("{jobs}.count()")), "0");
 }
 
 fn photondb(folder: &Path, arguments: &[&str]) {
@@ -406,9 +358,9 @@ fn backups_contain_all_shards() {
     for table in ["t", "whole"] {
         run(&servers[0], &format!("r.table('{table}').filter({{group: 2}}).update({{seen: true}})"));
     }
-    // The log of the leader contains documents that it has backfilled and evicted.
-    reconfigure(&servers[0], 2, 3);
-    reconfigure(&servers[0], 4, 2);
+    // The log of the leader contains documents that it has backfilled.
+    run(&servers[0], "r.table('t').reconfigure({shards: 3, replicas: 2, partition: null})");
+    wait_for_copies(&servers[0], 6);
     back_up();
     drop(servers);
     photondb(&["check", "ann"]);
@@ -422,7 +374,7 @@ fn backups_contain_all_shards() {
     second.join(&first);
     wait_until_ready(&first, 2);
     let replicas = "r.table('t').config()('shards').map(shard => shard('replicas').count())";
-    wait("two replicas", || (run(&second, replicas) == "[2,2,2,2]").then_some(()));
+    wait("two replicas", || (run(&second, replicas) == "[2,2,2]").then_some(()));
     assert_same_documents(&second);
 }
 
@@ -469,12 +421,14 @@ fn backups_show_all_shards_at_one_moment() {
 #[ignore = "long run"]
 fn repair_keeps_the_shards_of_all_survivors() {
     let folder = TempDir::new().expect("a folder");
-    let [mut ann, mut bob, mut eve] = cluster(folder.path());
+    let [ann, bob, eve] = cluster(folder.path());
     let mut joe = Server::new(folder.path(), "joe");
     joe.join(&ann);
     wait_until_ready(&ann, 4);
     ["t", "whole"].into_iter().for_each(|table| create(&ann, table));
-    reconfigure(&ann, 4, 1);
+    let mut servers = [ann, bob, eve, joe];
+    divide(&mut servers, &["t"], 4, 1);
+    let [mut ann, mut bob, mut eve, mut joe] = servers;
     [&mut ann, &mut bob, &mut eve, &mut joe].into_iter().for_each(Server::kill);
     assert!(tool(&bob, &["repair", "--yes", "--give-up-shards"]).status.success());
     joe.start(&[]);

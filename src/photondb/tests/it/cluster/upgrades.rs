@@ -22,7 +22,7 @@ const EARLIER_PROGRAM: &str = "PHOTONDB_EARLIER_BIN";
 const WRITES_MIN: u32 = 20;
 
 /// A client that writes over one connection. It repeats no query, and fails at the first error.
-struct Writer {
+pub(super) struct Writer {
     written: Arc<AtomicU32>,
     is_over: Arc<AtomicBool>,
     thread: JoinHandle<()>,
@@ -36,7 +36,10 @@ impl Writer {
         })
     }
 
-    fn repeating(server: &Server, mut write: impl FnMut(&mut Connection) + Send + 'static) -> Self {
+    pub(super) fn repeating(
+        server: &Server,
+        mut write: impl FnMut(&mut Connection) + Send + 'static,
+    ) -> Self {
         let (written, is_over) = (Arc::<AtomicU32>::default(), Arc::<AtomicBool>::default());
         let (count, stops, port) = (Arc::clone(&written), Arc::clone(&is_over), server.driver_port);
         let thread = thread::spawn(move || {
@@ -59,7 +62,7 @@ impl Writer {
     }
 
     /// Returns the number of its documents.
-    fn finish(self) -> u32 {
+    pub(super) fn finish(self) -> u32 {
         self.wait_for_progress();
         self.is_over.store(true, Ordering::Relaxed);
         self.thread.join().expect("it writes without an error");
@@ -76,23 +79,27 @@ fn earlier_program() -> PathBuf {
     program.into()
 }
 
-fn stop_and_open(server: &mut Server) -> DiskEngine {
-    server.stop();
+/// The data of a server that does not run.
+pub(super) fn open(server: &Server) -> DiskEngine {
     let disk = Arc::new(RealDisk::open(&server.directory, None).expect("a directory"));
     DiskEngine::open(OpenOptions::new(disk)).expect("an engine")
 }
 
-/// Makes the cluster of a single server look as if a release before the last one had founded it.
-fn remove_level(server: &mut Server) {
+pub(super) fn set_level(engine: &dyn Engine, level: Option<u64>) {
     let (metadata, header) = (TreeId(0), [0]);
-    let engine = stop_and_open(server);
     let stored = engine.snapshot().get(metadata, &header).expect("readable").expect("a header");
     let Ok(Datum::Object(fields)) = packed::decode(stored) else { panic!("the header is not an object") };
-    let fields = fields.iter().filter(|(name, _)| name.as_str() != "level");
+    let others = fields.iter().filter(|(name, _)| name.as_str() != "level");
+    let level = level.map(|level| ("level".into(), Datum::Number(level as f64)));
     let mut batch = Batch::new();
-    batch.put(metadata, header, packed::encode(&Datum::object(fields)));
+    batch.put(metadata, header, packed::encode(&Datum::object(others.chain(level))));
     engine.append(batch).and_then(|position| engine.wait_durable(position)).expect("written");
-    drop(engine);
+}
+
+/// Makes the cluster of a single server look as if a release before the last one had founded it.
+fn remove_level(server: &mut Server) {
+    server.stop();
+    set_level(&open(server), None);
     server.start(&[]);
 }
 
@@ -130,7 +137,7 @@ fn upgrade(server: &mut Server) {
 }
 
 /// The output of `finish-upgrade`, as soon as it succeeds.
-fn finish_upgrade(server: &Server) -> String {
+pub(super) fn finish_upgrade(server: &Server) -> String {
     let finish = || Some(tool(server, &["finish-upgrade"])).filter(|output| output.status.success());
     String::from_utf8_lossy(wait("the end of the upgrade", finish).stdout.trim_ascii()).into_owned()
 }
@@ -145,24 +152,43 @@ fn assert_documents(servers: &[Server], count: u32) {
 #[ignore = "long run; needs the last release"]
 fn servers_are_upgraded_in_any_order() {
     let folder = TempDir::new().expect("a folder");
-    replace_in_any_order(earlier_cluster(folder.path(), false));
+    replace_in_any_order(&mut earlier_cluster(folder.path(), false), 0);
 }
 
 #[test]
 #[ignore = "needs a cluster"]
 fn servers_are_restarted_in_any_order() {
     let folder = TempDir::new().expect("a folder");
-    replace_in_any_order(cluster_of(PROGRAM.as_ref(), folder.path(), false));
+    replace_in_any_order(&mut cluster_of(PROGRAM.as_ref(), folder.path(), false), 0);
 }
 
 #[test]
 #[ignore = "long run; needs the last release"]
 fn writes_to_a_table_of_ranges_continue_through_an_upgrade() {
     let folder = TempDir::new().expect("a folder");
-    let servers = earlier_cluster(folder.path(), false);
+    let mut servers = earlier_cluster(folder.path(), false);
+    let text = "long enough to be evicted ".repeat(4);
+    servers[0].run(&term(&format!("r.table('scores').insert(r.range(3000).map(_ => ({{text: '{text}'}})))")));
     servers[0].run(&term("r.table('scores').reconfigure({shards: 3, replicas: 2})"));
-    servers[0].run(&term("r.table('scores').wait()"));
-    replace_in_any_order(servers);
+    let copies = term("r.db('rethinkdb').table('replication')('shards').reduce((a, b) => a.add(b))");
+    wait("the eviction", || (servers[0].run(&copies) == Datum::from(6)).then_some(()));
+    let mut written = replace_in_any_order(&mut servers, 3000);
+
+    let writers = [Writer::start(&servers[0]), Writer::start(&servers[1])];
+    finish_upgrade(&servers[2]);
+    let replicas = term(
+        "r.db('rethinkdb').table('groups').map(group => group('ready_replicas').count()).coerceTo('array')",
+    );
+    wait("the conversion", || {
+        (servers[2].run(&replicas) == Datum::array([3, 3, 3].map(Datum::from))).then_some(())
+    });
+    servers[2].run(&term("r.table('scores').wait()"));
+    written += writers.into_iter().map(Writer::finish).sum::<u32>();
+    assert_documents(&servers, written);
+    assert_eq!(
+        servers[0].run(&term(&format!("r.table('scores')('text').count('{text}')"))),
+        Datum::from(3000)
+    );
 }
 
 #[test]
@@ -175,19 +201,21 @@ fn the_first_leader_raises_the_level_of_an_older_release() {
     remove_level(&mut server);
 
     server.run(&term("r.table('scores').insert({})"));
-    assert_eq!(stored_level(stop_and_open(&mut server).snapshot().as_ref()).expect("a level"), LEVEL);
+    server.stop();
+    assert_eq!(stored_level(open(&server).snapshot().as_ref()).expect("a level"), LEVEL);
 }
 
-/// Clients keep their connections to the other two servers, whichever of them leads and whatever their versions are.
-fn replace_in_any_order(mut servers: [Server; 3]) {
-    let mut written = 0;
+/// Clients keep their connections to the other two servers, whichever of them leads and whatever their versions are. Returns the
+/// number of documents, of which some were `written` before.
+fn replace_in_any_order(servers: &mut [Server; 3], mut written: u32) -> u32 {
     for number in 0..3 {
         let writers = [1, 2].map(|step| Writer::start(&servers[(number + step) % 3]));
         writers.iter().for_each(Writer::wait_for_progress);
         upgrade(&mut servers[number]);
         written += writers.into_iter().map(Writer::finish).sum::<u32>();
     }
-    assert_documents(&servers, written);
+    assert_documents(servers, written);
+    written
 }
 
 /// Clients move to the new version just before the leader is replaced. So the versions only have to share the log, and
@@ -253,12 +281,12 @@ fn upgraded_servers_can_return_until_the_upgrade_is_finished() {
     let mut servers = earlier_cluster(folder.path(), false);
     servers.iter_mut().for_each(upgrade);
     let [ann, bob, eve] = &mut servers;
-    let text = "long enough to be evicted ".repeat(4);
-    ann.run(&term(&format!("r.table('scores').insert(r.range(30).map(id => ({{id: id, text: '{text}'}})))")));
+    ann.run(&term("r.table('scores').insert(r.range(30).map(id => ({id: id})))"));
     // Shards are only placed on connected servers.
     let connected = term("r.db('rethinkdb').table('server_config').count()");
     wait("three servers", || (ann.run(&connected) == Datum::from(3)).then_some(()));
     ann.run(&term("r.table('scores').reconfigure({shards: 3, replicas: 1})"));
+    ann.run(&term("r.table('scores').wait()"));
     eve.stop();
     assert!(refusal(eve, &["wait", "--timeout", "0"]).contains("cannot reach the server"));
     assert!(
@@ -271,11 +299,6 @@ fn upgraded_servers_can_return_until_the_upgrade_is_finished() {
     upgrade(eve);
     assert_eq!(finish_upgrade(bob), r#"{"upgraded":true}"#);
     assert_eq!(finish_upgrade(bob), r#"{"upgraded":false}"#);
-    ann.run(&term("r.table('scores').rebalance()"));
-    let copies = term("r.db('rethinkdb').table('replication')('shards').coerceTo('array')");
-    wait("one copy of each shard", || {
-        (ann.run(&copies) == Datum::array([1, 1, 1].map(Datum::from))).then_some(())
-    });
 
     let mut newcomer = Server::new(folder.path(), "joe");
     newcomer.program = earlier_program();

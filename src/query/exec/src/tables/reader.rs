@@ -155,10 +155,7 @@ impl TableHandle<'_, Read> {
         }
         let state = self.query.catalog();
         let config = state.table_by_id(self.table.id).ok_or_else(|| self.missing())?;
-        if let Some(rows) = self.query.services.catalog.rows_by_shard(config)? {
-            return Ok(rows);
-        }
-        let shards = config.shards.len().max(1) as u64;
+        let shards = config.shard_count().max(1) as u64;
         let rows = match state.is_partitioned(config.id) {
             true => self.count(&ReadOp::all(config.id))?,
             false => self.shards().statistics(config.id)?.rows,

@@ -168,10 +168,11 @@ pub(crate) fn table_create(call: &Invocation<'_>) -> Result<Value> {
 
     let state = call.env.query()?.catalog();
     let placement = placement.or_default_shards(&state, &database.name);
-    options.partition = placement.partition(call, None)?;
+    options.partition = placement.partition.flatten();
+    options.implies_partition = placement.partition.is_none();
     options.shards = placement.shards.unwrap_or(1);
-    options.replicas =
-        placement.replicas_or(options.partition.map_or(1, |_| state.default_partition_replicas()));
+    let is_divided = options.partition.is_some() || options.shards > 1;
+    options.replicas = placement.replicas_or(if is_divided { state.default_partition_replicas() } else { 1 });
 
     declare(call, &database, &name, &mut options)?;
     let applied = call.env.query()?.edit_catalog().create_table(&database.name, &name, options)?;

@@ -276,10 +276,6 @@ impl Change<'_> {
                         name,
                         replaced: old.as_ref().map(|old| old.id),
                     });
-                    // The copy was divided while it was empty.
-                    if old.as_ref().is_some_and(|old| old.shards.len() > 1) {
-                        commands.push(Command::RebalanceTable(id));
-                    }
                 }
                 Some(old) => {
                     let drops = index_drops(old, &definition);

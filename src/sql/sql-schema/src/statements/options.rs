@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use photondb_catalog::{Permission, State, Table, implied_partition, is_temporary_database};
+use photondb_catalog::{Permission, Replicas, State, Table, implied_partition, is_temporary_database};
 use photondb_sql_plan::{ast, expected_table_type, identifier, table_name};
 use photondb_sql_value::{Error, Result, SqlState, parse_bool};
 use photondb_table::cold::{FlushPolicy, LOCAL_STORAGE};
@@ -53,7 +53,7 @@ pub fn table_options(state: &State, table: &Table) -> Vec<(&'static str, String)
     }
     if let Some(by) = table.partitioning.by {
         options.push(("partition", by.name().to_owned()));
-        options.push(("shards", table.shards.len().to_string()));
+        options.push(("shards", table.shard_count().to_string()));
         options.extend(table.shards.first().map(|shard| ("replicas", shard.replicas.len().to_string())));
     }
     let access_level = match table_type {
@@ -202,8 +202,7 @@ fn place(draft: &mut Draft<'_>, [partition, shards, replicas]: [Option<String>; 
     let current = draft.old.as_deref().filter(|old| old.partitioning.by.is_some());
     let by = match partition.as_deref() {
         None => {
-            let is_implied = shards.is_some() && state.automatic_sharding().is_some();
-            let implied = is_implied.then(|| implied_partition(draft.is_per_user));
+            let implied = shards.is_some().then(|| implied_partition(draft.is_per_user));
             current.and_then(|old| old.partitioning.by).or(implied)
         }
         Some(NONE) => None,
@@ -213,7 +212,7 @@ fn place(draft: &mut Draft<'_>, [partition, shards, replicas]: [Option<String>; 
     };
     if by.is_none() && (shards.is_some() || replicas.is_some()) {
         return Err(Error::invalid_parameter(
-            "\"shards\" and \"replicas\" need the parameter \"partition\", such as partition = 'key'",
+            "a table without partitions is on every server, so it takes neither \"shards\" nor \"replicas\"",
         ));
     }
     if by.is_none() && current.is_none() {
@@ -229,16 +228,15 @@ fn place(draft: &mut Draft<'_>, [partition, shards, replicas]: [Option<String>; 
             })
             .transpose()
     };
-    let kept = current.filter(|_| by.is_some()).map_or(&[][..], |old| &old.shards);
-    let shards = number("shards", &shards)?.unwrap_or(kept.len().max(1));
+    let kept = current.filter(|_| by.is_some());
+    let count = number("shards", &shards)?.unwrap_or(kept.map_or(1, Table::shard_count));
     let replicas = number("replicas", &replicas)?.filter(|_| !state.members().is_empty());
-    let replicas = state.replicas_like(kept, replicas);
-    let chosen = draft
-        .host
-        .catalog()
-        .shards(draft.old.as_deref(), shards, &replicas)
-        .map_err(crate::errors::catalog_error)?;
-    draft.settings.placement = Some((by, state.shared_shards(draft.database, chosen, &replicas, kept)));
+    let replicas = state.replicas_like(kept.map_or(&[][..], |old| &old.shards), replicas);
+    let shards = match by {
+        Some(_) => state.place_partitions(draft.database, draft.old.as_deref(), count, &replicas),
+        None => draft.host.catalog().shards(draft.old.as_deref(), count, &Replicas::count(1)),
+    };
+    draft.settings.placement = Some((by, shards.map_err(crate::errors::catalog_error)?));
     Ok(())
 }
 

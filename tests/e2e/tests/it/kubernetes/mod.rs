@@ -345,8 +345,7 @@ fn port_for_trees_is_opened_on_request() {
 #[ignore = "needs Helm"]
 fn settings_of_groups_and_elections_reach_the_servers() {
     for (setting, variable) in [
-        ("automaticSharding=true", r#"PHOTONDB_AUTOMATIC_SHARDING, value: "true""#),
-        ("partitionShards=true", r#"PHOTONDB_PARTITION_SHARDS, value: "true""#),
+        ("automaticSharding=false", r#"PHOTONDB_AUTOMATIC_SHARDING, value: "false""#),
         ("leaderTag=eu", r#"PHOTONDB_LEADER_TAG, value: "eu""#),
         ("clusterTimeoutFactor=10", r#"PHOTONDB_CLUSTER_TIMEOUT_FACTOR, value: "10""#),
         ("clusterTimeoutFactor=2.5", r#"PHOTONDB_CLUSTER_TIMEOUT_FACTOR, value: "2.5""#),
@@ -356,7 +355,7 @@ fn settings_of_groups_and_elections_reach_the_servers() {
     // The values of an earlier release lack it.
     assert!(!text(render(&["clusterTimeoutFactor=null"])).contains("TIMEOUT_FACTOR"));
     for setting in
-        ["partitionShards=3", "leaderTag=e u", "clusterTimeoutFactor=11", "clusterTimeoutFactor=0.5"]
+        ["automaticSharding=3", "leaderTag=e u", "clusterTimeoutFactor=11", "clusterTimeoutFactor=0.5"]
     {
         assert!(error(render(&[setting])).contains("schema"), "{setting}");
     }

@@ -21,12 +21,13 @@ fn check_setting(site: &Site) {
     let server = site.server(1);
     assert_eq!(
         run(server, SETTING),
-        json!({"id": "sharding", "default_shards": null, "heal_after_secs": 300})
+        json!({"id": "sharding", "default_shards": null, "heal_after_secs": 300, "split_above_mb": 8192})
     );
     for (change, expected) in [
         ("heal_after_secs: 1", "at least 5"),
         ("default_shards: 0", "whole number"),
-        ("default_shards: 33", "at most 32"),
+        ("default_shards: 65", "from 1 to 64"),
+        ("split_above_mb: 0", "positive number"),
         ("heal: 1", "`heal`"),
     ] {
         let error = refusal(server, &format!("{SETTING}.update({{{change}}})"));
@@ -69,7 +70,7 @@ fn check_creation_without_a_server(site: &mut Site) {
 #[ignore = "long run"]
 fn a_lost_server_is_replaced_and_a_new_one_gets_its_share() {
     let _turn = crate::cluster_turn();
-    let mut site = Site::start_in(tempfile::tempdir().expect("a folder"), 3, &["--automatic-sharding"]);
+    let mut site = Site::start(3);
     check_setting(&site);
     check_creation_without_a_server(&mut site);
 
@@ -111,7 +112,7 @@ fn a_lost_server_is_replaced_and_a_new_one_gets_its_share() {
 fn a_table_from_before_the_other_servers_gets_three_replicas() {
     let _turn = crate::cluster_turn();
     let folder = tempfile::tempdir().expect("a folder");
-    let cluster = Cluster::start(folder.path(), None, &["--automatic-sharding"], |first| {
+    let cluster = Cluster::start(folder.path(), None, &[], |first| {
         run(first, "r.tableCreate('early', {shards: 2})");
         run(
             first,

@@ -11,14 +11,14 @@ use crate::reql::{PATIENCE, ask, connect, term_of};
 const KEYS: usize = 8;
 const STEPS_PER_HOME: usize = 10;
 
-struct Feed {
+pub(super) struct Feed {
     connection: Connection,
     token: u64,
     rows: Vec<Value>,
 }
 
 impl Feed {
-    fn open(server: &Server, query: &str) -> Self {
+    pub(super) fn open(server: &Server, query: &str) -> Self {
         let mut connection = connect(server);
         let token = connection.send(&format!("[1,{},{{}}]", term_of(query))).expect("sent");
         let mut feed = Self { connection, token, rows: Vec::new() };
@@ -32,7 +32,7 @@ impl Feed {
         self.rows.extend(response.rows.into_iter().filter(|row| row.get("new_val").is_some()));
     }
 
-    fn take(&mut self, count: usize) -> Vec<Value> {
+    pub(super) fn take(&mut self, count: usize) -> Vec<Value> {
         while self.rows.len() < count {
             self.connection.send_continue(self.token).expect("sent");
             self.receive();
@@ -42,7 +42,7 @@ impl Feed {
 }
 
 /// Each key must count up from `first`, without a gap or a repetition.
-fn check_steps(changes: &[Value], keys: usize, first: usize) {
+pub(super) fn check_steps(changes: &[Value], keys: usize, first: usize) {
     for key in 0..keys {
         let steps: Vec<_> =
             changes.iter().filter(|it| it["new_val"]["id"] == key).map(|it| &it["new_val"]["n"]).collect();

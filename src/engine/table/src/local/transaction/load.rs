@@ -13,6 +13,7 @@ use crate::error::TableError;
 use crate::limits::TRANSACTION_BYTES_MAX;
 use crate::local::effect::Effect;
 use crate::local::table::TableState;
+use crate::{ReadOp, Shards};
 
 /// For fewer rows, lookups cost little.
 pub(crate) const LOAD_ROWS_MIN: usize = 64;
@@ -41,8 +42,11 @@ impl Transaction {
 
     /// Whether a table has no rows but those that were written after a savepoint. This does not count as a read.
     pub fn is_empty_before(&self, savepoint: &Savepoint, table: TableId) -> Result<bool, TableError> {
-        let tree = self.table(table)?.state().layout.tree;
-        let stored = self.base().count(tree, &KeyRange::all())?;
+        let state = self.table(table)?.state();
+        let stored = match state.layout.partitions {
+            Some(_) => self.shards.count(&ReadOp::all(table))?,
+            None => self.base().count(state.layout.tree, &KeyRange::all())?,
+        };
 
         let progress = self.progress.lock();
         let writes = progress.writes.iter().take(savepoint.writes).filter(|write| write.table.id == table);

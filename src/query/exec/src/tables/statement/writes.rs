@@ -154,10 +154,8 @@ impl StatementTable {
         let random = query.services.random.as_ref();
         let mut keys = self.statement.keys.lock();
         Ok(move || {
-            let keys = keys.get_or_insert_with(|| match query.catalog().is_spread(self.config.id) {
-                true => KeyGenerator::scattered(),
-                false => KeyGenerator::starting_at(query.services.clock.now_seconds(), random),
-            });
+            let keys = keys
+                .get_or_insert_with(|| KeyGenerator::starting_at(query.services.clock.now_seconds(), random));
             Datum::from(keys.next(self.statement.env.now_seconds(), random).to_string())
         })
     }

@@ -1,7 +1,6 @@
 //! The options of `tableCreate` and `reconfigure` for shards and replicas.
 
-use photondb_catalog::Table;
-use photondb_catalog::{DEFAULT_TAG, NameKind, Replicas, State, check_name, implied_partition};
+use photondb_catalog::{DEFAULT_TAG, NameKind, Replicas, State, check_name};
 use photondb_datum::{Datum, Text};
 use photondb_table::PartitionBy;
 
@@ -13,8 +12,8 @@ use crate::value::{Value, integer, to_count};
 pub(super) struct Placement {
     pub(super) shards: Option<usize>,
     pub(super) replicas: Option<Replicas>,
-    /// The option `partition`, if it is given . The inner `None` is null.
-    partition: Option<Option<PartitionBy>>,
+    /// The option `partition`, if it is given. The inner `None` is null.
+    pub(super) partition: Option<Option<PartitionBy>>,
     primary_tag: Option<Text>,
     nonvoting_tags: Vec<Text>,
 }
@@ -56,21 +55,12 @@ impl Placement {
             }
             None => None,
         };
+        if partition == Some(None) && replicas.as_ref().is_some_and(Replicas::names_tags) {
+            return Err(EvalError::logic(
+                "A table with `partition: null` is on every server, so tags cannot choose its replicas. Leave out one of them.",
+            ));
+        }
         Ok(Self { shards, replicas, partition, primary_tag, nonvoting_tags })
-    }
-
-    /// The setting `partition` of a table that has had `current`.
-    pub(super) fn partition(
-        &self,
-        call: &Invocation<'_>,
-        current: Option<&Table>,
-    ) -> Result<Option<PartitionBy>> {
-        let is_implied =
-            self.shards > Some(1) && call.env.query()?.services.system_tables.partitions_shards();
-        let implied = implied_partition(current.is_some_and(|table| table.declarations().is_per_user()));
-        Ok(self
-            .partition
-            .unwrap_or(current.and_then(|table| table.partitioning.by).or(is_implied.then_some(implied))))
     }
 
     /// Gives a new table of a database the default shards of the cluster, unless its options say anything about those.

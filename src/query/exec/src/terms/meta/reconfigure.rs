@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use photondb_catalog::Partitioning;
 use photondb_catalog::{Permission, Scope, ShardConfig, Table, TableEdit};
 use photondb_datum::{Datum, Text};
 use photondb_table::PartitionBy;
@@ -21,8 +20,6 @@ const ROLL_BACK: &str = "unsafe_rollback";
 const ERASE: &str = "unsafe_rollback_or_erase";
 
 const NOT_BROKEN: &str = "This table doesn't need to be repaired.";
-const ONE_WRITER: &str = "The leader of the cluster runs all writes of a table without `partition`, whichever servers are \
-                          its primary replicas. To spread the writes, add `partition: \"key\"`.";
 
 /// The effects of a term on tables. For a database without tables, the summary is empty.
 #[derive(Default)]
@@ -30,7 +27,7 @@ struct Outcome {
     config_changes: Vec<Datum>,
     status_changes: Vec<Datum>,
     count: usize,
-    warning: Option<&'static str>,
+    warnings: Vec<Datum>,
 }
 
 pub(crate) fn reconfigure(call: &Invocation<'_>) -> Result<Value> {
@@ -58,17 +55,15 @@ pub(crate) fn reconfigure(call: &Invocation<'_>) -> Result<Value> {
     let catalog = &call.env.query()?.services.catalog;
     let mut outcome = Outcome::default();
     for table in &tables {
+        let state = catalog.state();
         let replicas = placement.replicas_or(1);
-        let partition = placement.partition(call, Some(table))?;
-        let mut shards = catalog.shards(Some(table), placement.shards.unwrap_or(1), &replicas)?;
-        if partition.is_some() {
-            let current = table.partitioning.by.map_or(&[][..], |_| &table.shards);
-            shards = catalog.state().shared_shards(table.database, shards, &replicas, current);
-        }
-        let has_several_primaries = shards.iter().any(|shard| shard.primary != shards[0].primary);
-        if partition.is_none() && has_several_primaries && !dry_run {
-            outcome.warning = Some(ONE_WRITER);
-        }
+        let count = placement.shards.unwrap_or(1);
+        let partition =
+            placement.partition.unwrap_or_else(|| state.partition_for(table, count, replicas.names_tags()));
+        let shards = match partition {
+            Some(_) => state.place_partitions(table.database, Some(table), count, &replicas)?,
+            None => catalog.shards(Some(table), count, &replicas)?,
+        };
         outcome.place(call, table, (shards, partition), dry_run)?;
     }
     call.answer(outcome.describe("reconfigured"))
@@ -131,12 +126,17 @@ fn repair(
             {
                 return Err(EvalError::failed(NOT_BROKEN));
             }
-            outcome.place(call, table, (table.shards.clone(), table.partitioning.by), dry_run)?;
+            outcome.place(
+                call,
+                table,
+                (table.for_each_shard(&table.shards), table.partitioning.by),
+                dry_run,
+            )?;
             continue;
         }
         let is_lost = mode.as_str() != RECOMMIT && query.services.system_tables.has_lost_documents(table)?;
         let shards = match mode.as_str() {
-            RECOMMIT => state.placement(table),
+            RECOMMIT => state.listed_shards(table),
             ROLL_BACK if is_lost && table.is_tiered => {
                 return Err(EvalError::failed(
                     "Some documents of this table are in lost cold files, or in shards without available replicas. To \
@@ -152,7 +152,7 @@ fn repair(
             }
             _ => state
                 .repaired_placement(table, query.services.tables.rows_to_place(table.id)?)
-                .or_else(|| (is_affected || is_lost).then(|| state.placement(table)))
+                .or_else(|| (is_affected || is_lost).then(|| state.listed_shards(table)))
                 .ok_or_else(|| EvalError::failed(NOT_BROKEN))?,
         };
         if is_lost && !dry_run {
@@ -182,12 +182,12 @@ pub(crate) fn rebalance(call: &Invocation<'_>) -> Result<Value> {
             }
             !moving.is_empty()
         } else {
-            // Shards are divided between documents, so there must be enough of them.
+            // Nothing has to move. RethinkDB counts a table if it has a document for each shard.
             query.services.tables.rows_to_place(table.id)? >= table.shards.len() as u64
         };
 
         let old_status = status(call, table)?;
-        if rebalanced && table.shards.len() > 1 {
+        if rebalanced && before.is_partitioned(table.id) {
             query.wrote(query.edit_catalog().rebalance_table(table.id)?.position);
         }
         outcome.status_changes.push(change(old_status, status_after(call, table, rebalanced)?));
@@ -222,16 +222,18 @@ impl Outcome {
         dry_run: bool,
     ) -> Result<()> {
         let old = described_table(call, Some(table))?;
+        let state = call.env.query()?.catalog();
+        let mut planned = Table::clone(table);
+        planned.partitioning.by = by;
+        state.fit_shards(&mut planned, shards.clone());
         if dry_run {
-            let new = Arc::new(Table {
-                shards,
-                partitioning: Partitioning { by, ..table.partitioning.clone() },
-                ..(**table).clone()
-            });
-            self.config_changes.push(change(old, described_table(call, Some(&new))?));
+            self.config_changes.push(change(old, described_table(call, Some(&Arc::new(planned)))?));
             return Ok(());
         }
-        let moved = !ShardConfig::have_same_servers(&call.env.query()?.catalog().placement(table), &shards);
+
+        let reason = state.whole_copy_reason(&planned);
+        self.warnings.extend(reason.map(|reason| Datum::string(format!("Table `{}`: {reason}", table.name))));
+        let moved = !ShardConfig::have_same_servers(&state.placement(table), &planned.shards);
         let old_status = status(call, table)?;
         let edit = TableEdit { shards: Some(shards), partition: Some(by), ..TableEdit::default() };
         let applied = call.env.query()?.edit_catalog().configure_table(table.id, edit)?;
@@ -253,8 +255,8 @@ impl Outcome {
         if !fields.is_empty() {
             fields.push((verb, Datum::Number(self.count as f64)));
         }
-        if let Some(warning) = self.warning {
-            fields.push(("warnings", Datum::array([Datum::from(warning)])));
+        if !self.warnings.is_empty() {
+            fields.push(("warnings", Datum::array(self.warnings)));
         }
         Datum::object(fields)
     }

@@ -1,8 +1,7 @@
 //! Primary keys for documents without one: random UUIDs that begin with the time (version 7).
 //!
 //! The tree stores new documents next to each other, and so do indexes on times that lead to them. With keys in no
-//! order, each insert would change another page. But in a table whose shards are on several servers, ascending keys
-//! would all be in one shard, so they are completely random there (version 4).
+//! order, each insert would change another page.
 
 use photondb_base::Random;
 use photondb_table::ids::{LOW_BITS, RANDOM_BITS, STEP_BITS, uuid_from_bits};
@@ -13,31 +12,18 @@ use uuid::Uuid;
 pub(crate) struct KeyGenerator {
     /// The time in milliseconds and the random bits of the last key.
     last: u128,
-    /// Whether keys are completely random instead.
-    is_scattered: bool,
 }
 
 impl KeyGenerator {
-    /// For a table whose shards are on several servers.
-    pub(crate) fn scattered() -> Self {
-        Self { last: 0, is_scattered: true }
-    }
-
     /// For keys that also follow those of earlier inserts in the same millisecond.
     pub(crate) fn starting_at(now_seconds: f64, random: &dyn Random) -> Self {
         let time = (now_seconds * f64::from(1000 << (RANDOM_BITS - LOW_BITS))) as u128;
-        Self {
-            last: (time << LOW_BITS) | (random.next_u128() >> (u128::BITS - LOW_BITS)),
-            is_scattered: false,
-        }
+        Self { last: (time << LOW_BITS) | (random.next_u128() >> (u128::BITS - LOW_BITS)) }
     }
 
     /// The key for the next document, given the current time in seconds since 1970.
     pub(crate) fn next(&mut self, now_seconds: f64, random: &dyn Random) -> Uuid {
         let bits = random.next_u128();
-        if self.is_scattered {
-            return uuid::Builder::from_random_bytes(bits.to_be_bytes()).into_uuid();
-        }
         self.last = match self.last {
             0 => (((now_seconds * 1000.0) as u128) << RANDOM_BITS) | (bits >> (u128::BITS - RANDOM_BITS)),
             last => last + 1 + (bits >> (u128::BITS - STEP_BITS)),

@@ -265,9 +265,6 @@ impl Inserter<'_> {
                 }
                 return Ok(false);
             }
-            if state.is_spread(self.table.id) {
-                self.keys = KeyGenerator::scattered();
-            }
         }
         let random = query.services.random.as_ref();
         let key = match self.table.is_transactions() {

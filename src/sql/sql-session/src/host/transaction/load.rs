@@ -135,7 +135,7 @@ impl Progress {
         let ready = runner.plan(&runner.new_resources(), execution, false)?;
         let Some(table) = ready.plan.targets().next() else { return Ok(()) };
         let exclusive = Lock::table(table.id, TableLockMode::AccessExclusive);
-        let is_new = runner.host.descriptions.catalog.state().table_by_id(table.id).is_none();
+        let is_new = is_private(runner, table.id);
         let is_claimed = execution.statement.is_frozen_copy() && locks.held().has(exclusive);
         if !may_overflow && !is_new && !is_claimed {
             return Ok(());
@@ -194,9 +194,8 @@ impl Progress {
         let ready = runner.plan(&resources, execution, false)?;
 
         // The name could have come to mean another table, in an earlier schema of the search path.
-        let served_state = runner.host.descriptions.catalog.state();
         for table in ready.plan.targets() {
-            if served_state.table_by_id(table.id).is_some() {
+            if !is_private(runner, table.id) {
                 return Err(conflict());
             }
             self.note_writer(runner, table)?;
@@ -210,6 +209,11 @@ impl Progress {
         });
         served.map_err(from_reql)?
     }
+}
+
+/// Whether only this transaction knows a table. A partitioned one is in the stored catalog, because it needs groups.
+fn is_private(runner: Runner<'_>, table: TableId) -> bool {
+    runner.host.descriptions.catalog.state().table_by_id(table).is_none_or(|stored| stored.is_staged())
 }
 
 /// Why the rows of a table concern more than its own trees.
@@ -228,7 +232,6 @@ fn obstacle_in_definition(table: &Table) -> Option<&'static str> {
         (declarations.has_triggers(), "has triggers"),
         (table.expiry.is_some(), "has a time to live"),
         (table.cold.is_some() || table.is_tiered, "has a flush policy"),
-        (table.shards.len() > 1 || table.partitioning.by.is_some(), "has shards or partitions"),
         (table.proposal.is_some(), "is being changed"),
     ];
     obstacles.into_iter().find_map(|(applies, obstacle)| applies.then_some(obstacle))

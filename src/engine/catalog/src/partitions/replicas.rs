@@ -1,50 +1,55 @@
-//! Moving the replicas of sharded tables when servers leave or join a cluster.
+//! Naming other servers in the settings of a table, when servers leave or a user rebalances it.
 
 use std::cell::LazyCell;
 use std::sync::Arc;
 
 use photondb_base::TableId;
 
-use crate::catalog::Catalog;
+use crate::catalog::{Applied, Catalog, CatalogEditor};
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
 use crate::model::{Server, ServerId, ShardConfig};
-use crate::shard_maps::{self, Starts};
+use crate::shard_maps;
 use crate::state::State;
 use crate::tables::store;
 
-/// Why replicas move, apart from servers that have been removed.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ReplicaMoves {
-    /// The servers that are about to be removed.
-    pub leaving: Vec<ServerId>,
-    /// Whether servers with the same tags should have equally many replicas of each table.
-    pub balances: bool,
-}
-
-impl ReplicaMoves {
-    pub(crate) const BALANCING: Self = Self { leaving: Vec::new(), balances: true };
+impl CatalogEditor<'_> {
+    /// Executes `rebalance`: gives all servers with the same tags equally many partitions of a table.
+    pub fn rebalance_table(&self, id: TableId) -> Result<Applied<()>, CatalogError> {
+        Ok(self.execute(Command::RebalanceTable(id))?.map(|_, _| ()))
+    }
 }
 
 impl Catalog {
     /// Moves the replicas of a table from servers that are gone or leaving to others, as far as there are enough. The
     /// remaining ones move when further servers have joined. Returns whether any has moved.
-    pub fn move_replicas(&self, table: TableId, moves: &ReplicaMoves) -> Result<bool, CatalogError> {
+    pub fn move_replicas(&self, table: TableId, leaving: &[ServerId]) -> Result<bool, CatalogError> {
         let state = self.state();
         let is_needed =
-            state.table_by_id(table).is_some_and(|table| moved(&state, table, moves) != table.shards);
+            state.table_by_id(table).is_some_and(|table| moved(&state, table, leaving) != table.shards);
         if is_needed {
-            self.edit().execute(Command::MoveReplicas { table, moves: moves.clone() })?;
+            self.edit().execute(Command::MoveReplicas { table, leaving: leaving.to_vec() })?;
         }
         Ok(is_needed)
     }
 }
 
-pub(crate) fn apply(edit: &mut Edit, id: TableId, moves: &ReplicaMoves) -> Result<(), CatalogError> {
+pub(crate) fn move_replicas(edit: &mut Edit, id: TableId, leaving: &[ServerId]) -> Result<(), CatalogError> {
     let Some(mut table) = edit.state.table_by_id(id).map(|table| (**table).clone()) else { return Ok(()) };
-    table.shards = moved(&edit.state, &table, moves);
-    shard_maps::update(edit, &table, Starts::Kept)?;
+    table.shards = moved(&edit.state, &table, leaving);
+    shard_maps::follow_servers(edit, &table)?;
     store(edit, table);
+    Ok(())
+}
+
+/// Hashes keep the partitions equally large, so only their servers can be uneven.
+pub(crate) fn rebalance(edit: &mut Edit, id: TableId) -> Result<(), CatalogError> {
+    let table = edit.state.table_by_id(id).ok_or(CatalogError::TableGone)?;
+    for table in edit.state.rebalanced_with(table) {
+        let mut table = Arc::unwrap_or_clone(table);
+        table.shards = balanced(&edit.state, &table);
+        store(edit, table);
+    }
     Ok(())
 }
 
@@ -86,7 +91,7 @@ impl State {
     ///
     /// The tables of its database in the same groups go with it, because it would have to be copied to leave them.
     pub fn rebalanced_with(&self, table: &crate::Table) -> Vec<Arc<crate::Table>> {
-        if moved(self, table, &ReplicaMoves::BALANCING) == table.shards {
+        if table.partitioning.home.is_none() || balanced(self, table) == table.shards {
             return Vec::new();
         }
         let shares_groups = |other: &&Arc<crate::Table>| {
@@ -106,23 +111,27 @@ impl State {
     }
 }
 
-/// A placement after the moves.
-fn moved(state: &State, table: &crate::Table, moves: &ReplicaMoves) -> Vec<ShardConfig> {
+/// The servers that can take a replica.
+fn ready_servers<'a>(state: &'a State, leaving: &[ServerId]) -> Vec<&'a Server> {
+    let is_ready = |server: &&Server| state.member(server.id).is_some_and(|member| member.is_ready);
+    let staying = state.servers().map(AsRef::as_ref).filter(|server: &&Server| !leaving.contains(&server.id));
+    staying.filter(is_ready).collect()
+}
+
+/// The shards of a table without the servers that are gone or leaving, as far as others can take their places.
+fn moved(state: &State, table: &crate::Table, leaving: &[ServerId]) -> Vec<ShardConfig> {
     let mut shards = table.shards.clone();
     // All servers have the documents of such a table. Automatic sharding still corrects the name of a lost one, for its status.
-    let is_healing = state.sharding.is_some() && !moves.leaving.is_empty();
+    let is_healing = state.sharding.is_some() && !leaving.is_empty();
     if table.is_on_all_servers() && !is_healing {
         return shards;
     }
-    let is_ready = |server: &&Server| state.member(server.id).is_some_and(|member| member.is_ready);
-    let staying =
-        state.servers().map(AsRef::as_ref).filter(|server: &&Server| !moves.leaving.contains(&server.id));
-    let targets: Vec<&Server> = staying.filter(is_ready).collect();
+    let targets = ready_servers(state, leaving);
     let request = LazyCell::new(|| table.partitioning.by.and_then(|_| state.request_of(&table.shards)));
     for number in 0..shards.len() {
         for from in shards[number].replicas.clone() {
             let known = state.server_by_id(from);
-            if known.is_some() && !moves.leaving.contains(&from) {
+            if known.is_some() && !leaving.contains(&from) {
                 continue;
             }
             let free = targets.iter().filter(|server| !shards[number].replicas.contains(&server.id));
@@ -144,7 +153,14 @@ fn moved(state: &State, table: &crate::Table, moves: &ReplicaMoves) -> Vec<Shard
             }
         }
     }
-    while let Some((number, from, to)) = moves.balances.then(|| balancing_move(&shards, &targets)).flatten() {
+    shards
+}
+
+/// The shards of a table with equally many replicas on all servers with the same tags.
+fn balanced(state: &State, table: &crate::Table) -> Vec<ShardConfig> {
+    let mut shards = moved(state, table, &[]);
+    let servers = ready_servers(state, &[]);
+    while let Some((number, from, to)) = balancing_move(&shards, &servers) {
         shards[number].replace(from, to);
     }
     shards
