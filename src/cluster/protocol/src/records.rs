@@ -83,8 +83,7 @@ byte_form_of_fields! {
 impl TableRecord {
     /// The record for a table of the catalog. `known` is the one whose trees it continues.
     pub fn of(table: &Table, attempt: u64, known: Option<&Self>) -> Self {
-        // The root has the change log, so that its readers have one position.
-        let mut layout = TableLayout { partitions: None, change_log: None, ..table.layout() };
+        let mut layout = table.layout_in_groups();
         for pending in &table.partitioning.pending {
             if layout.indexes.iter().all(|index| index.id != pending.id) {
                 layout.indexes.push(pending.layout());

@@ -53,7 +53,9 @@ pub use name::TimelineName;
 pub use photondb_storage::LogMark;
 pub use reader::{BackupItem, BackupReader};
 pub use remote::RemoteDirectory;
-pub use restore::{RestoreProgress, Restored, restore, restore_directory, restore_with_cache};
+pub use restore::{
+    RestoreProgress, Restored, Sieve, restore, restore_directory, restore_through, restore_with_cache,
+};
 pub use set::{BackupSet, Moment, RestorePlan, Unreadable};
 pub use store::{BackupStore, DirectoryStore, Upload};
 pub use stream::BackupStream;

@@ -5,7 +5,8 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use photondb_base::LogPosition;
+use bytes::Bytes;
+use photondb_base::{LogPosition, TreeId};
 use photondb_storage::{Batch, Disk, DiskEngine, Engine, OpenOptions, RealDisk, check_key_file, load};
 
 use crate::clock_check::{Boundary, Setback, check_clock};
@@ -46,8 +47,25 @@ pub struct Restored {
     pub records: u64,
 }
 
+/// Lets a restore leave out entries of the base, which its caller reads later.
+pub trait Sieve {
+    /// Whether to store an entry of the base. They come in the order of their trees and keys.
+    fn keeps(&mut self, _tree: TreeId, _key: &Bytes, _value: &Bytes) -> bool {
+        true
+    }
+
+    /// Sees each batch of the increments before it is applied, and may add to it.
+    fn follow(&mut self, _batch: &mut Batch) {}
+}
+
+/// Keeps everything.
+struct NoSieve;
+
+impl Sieve for NoSieve {}
+
 struct Restore<'a> {
     plan: &'a RestorePlan,
+    sieve: &'a mut dyn Sieve,
     on_progress: &'a mut dyn FnMut(RestoreProgress) -> bool,
     /// Total length of the files before the current one.
     bytes_before: u64,
@@ -159,11 +177,23 @@ pub fn restore_with_cache(
     cache_bytes_max: u64,
     on_progress: &mut dyn FnMut(RestoreProgress) -> bool,
 ) -> Result<Restored, BackupError> {
+    restore_through(plan, disk, cache_bytes_max, &mut NoSieve, on_progress)
+}
+
+/// The same without the entries that a sieve leaves out.
+pub fn restore_through(
+    plan: &RestorePlan,
+    disk: &Arc<dyn Disk>,
+    cache_bytes_max: u64,
+    sieve: &mut dyn Sieve,
+    on_progress: &mut dyn FnMut(RestoreProgress) -> bool,
+) -> Result<Restored, BackupError> {
     let nothing = || BackupError::NotCovered("the plan has no files".to_owned());
     let (base, increments) = plan.files.split_first().ok_or_else(nothing)?;
     let restored = Restored::default();
     let mut restore = Restore {
         plan,
+        sieve,
         on_progress,
         bytes_before: 0,
         items_unreported: 0,
@@ -186,14 +216,17 @@ impl Restore<'_> {
     fn base(&mut self, base: &BackupFile, disk: &Arc<dyn Disk>) -> Result<(), BackupError> {
         let mut reader = base.read()?;
         self.is_base_sealed = reader.is_sealed();
-        let next = &mut || {
+        let next = &mut || loop {
             self.report_progress(reader.bytes_read())?;
             match reader.next_item()? {
-                Some(BackupItem::Entry { tree, key, value }) => Ok(Some((tree, key, value))),
-                Some(BackupItem::Record { .. } | BackupItem::Rows { .. }) => {
-                    Err(BackupError::damaged(&base.name(), 0, "a base was expected"))
+                Some(BackupItem::Entry { tree, key, value }) if self.sieve.keeps(tree, &key, &value) => {
+                    return Ok(Some((tree, key, value)));
                 }
-                None => Ok(None),
+                Some(BackupItem::Entry { .. }) => {}
+                Some(BackupItem::Record { .. } | BackupItem::Rows { .. }) => {
+                    return Err(BackupError::damaged(&base.name(), 0, "a base was expected"));
+                }
+                None => return Ok(None),
             }
         };
         let position = base.header.end.position;
@@ -278,7 +311,8 @@ impl Restore<'_> {
 
             let malformed = || damaged(reader.bytes_read(), "a record is invalid");
             let batch = Batch::unseal(&record).ok_or_else(malformed)?;
-            let batch = crate::reshaping::with_documents(batch, engine)?.ok_or_else(malformed)?;
+            let mut batch = crate::reshaping::with_documents(batch, engine)?.ok_or_else(malformed)?;
+            self.sieve.follow(&mut batch);
             let committed = engine.commit(batch)?;
             if is_rows {
                 self.row_commits += 1;

@@ -90,7 +90,7 @@ pub(crate) const FORMAT_VERSION_FIELD_RULES: u64 = 7;
 pub(crate) const FORMAT_VERSION_FILES: u64 = 7;
 /// The format since which tables can have timers.
 pub(crate) const FORMAT_VERSION_TIMERS: u64 = 7;
-/// The format since which several shards of a table can share a group.
+/// The format since which several shards of a table can share a group, and partitioned tables can have views and rollups.
 pub(crate) const FORMAT_VERSION_SHARED_GROUPS: u64 = 7;
 /// The format since which the rules of a table can be paused.
 pub(crate) const FORMAT_VERSION_PAUSED_RULES: u64 = 7;

@@ -160,10 +160,23 @@ impl Table {
             .chain(log)
     }
 
-    /// The trees that are in its groups if it is partitioned. Its change log stays in the root.
+    /// The trees that are in its groups if it is partitioned. Its change log, its rollups and the notes for views stay in the root.
     pub fn row_trees(&self) -> impl Iterator<Item = TreeId> {
         let log = self.sync.change_log.map(|log| log.tree);
-        self.trees().filter(move |tree| Some(*tree) != log)
+        let derived = self
+            .rollups
+            .iter()
+            .map(|rollup| rollup.tree)
+            .chain(self.dependents.iter().map(|view| view.notes));
+        let in_root: Vec<_> = derived.chain(log).collect();
+        self.trees().filter(move |tree| !in_root.contains(tree))
+    }
+
+    /// Its layout with only these trees.
+    pub fn layout_in_groups(&self) -> TableLayout {
+        let mut layout = TableLayout { partitions: None, change_log: None, ..self.layout() };
+        layout.indexes.retain(|index| !index.stays_in_root());
+        layout
     }
 
     /// The description of the table that is needed to open it.

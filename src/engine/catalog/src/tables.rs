@@ -368,10 +368,8 @@ pub(crate) fn create(
     rollup::set(edit, &mut table, options.rollups, rollups)?;
     rollup_targets::bind(&edit.state, None, &mut table)?;
 
-    // Views need the stored table, so they are not among its features yet.
-    let names_tags = options.replicas.names_tags();
-    if options.implies_partition && (options.views.is_empty() || names_tags) {
-        let by = edit.state.partition_for(&table, table.shards.len(), names_tags);
+    if options.implies_partition {
+        let by = edit.state.partition_for(&table, table.shards.len(), options.replicas.names_tags());
         crate::partitions::set(edit, &mut table, by)?;
     }
     if table.partitioning.by.is_some() {

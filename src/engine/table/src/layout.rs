@@ -89,3 +89,11 @@ pub struct IndexLayout {
     /// Whether the tree is complete. If not, it is rebuilt when the table is opened.
     pub ready: bool,
 }
+
+impl IndexLayout {
+    /// Whether it has the notes for a view or the entries of a rollup. These are in the root even if the table is partitioned,
+    /// because one worker reads them for all groups.
+    pub fn stays_in_root(&self) -> bool {
+        crate::ViewLayout::is_notes_index(self) || self.kind == crate::RollupRule::index_kind()
+    }
+}

@@ -5,10 +5,12 @@ mod backups;
 mod claims;
 mod comparison;
 mod definitions;
+mod derived;
 mod feeds;
 mod growth;
 mod isolation;
 mod restarts;
+mod restoring;
 mod single_writes;
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -241,7 +243,7 @@ fn what_needs_one_log_is_refused_and_changes_nothing() {
 
     for query in [
         "r.table('expiring').reconfigure({shards: 2, replicas: 1, partition: 'key'})",
-        "r.table('t').config().update({rollups: [{into: 'minutes', time: 'n', every: 60, fields: ['value']}]})",
+        "r.table('t').config().update({ttl: {field: 'expires'}, rollups: [{into: 'minutes', time: 'n', every: 60, fields: ['value']}]})",
     ] {
         let error = refusal(site.server(2), query);
         assert!(error.contains("across partitions"), "{query}: {error}");

@@ -48,7 +48,7 @@ fn scans_fetch_their_documents_together() {
     for query in [
         "r.table('t').orderBy({index: 'id'})",
         "r.table('t').between(1000, 2001).orderBy({index: r.desc('id')})",
-        "r.table('t').filter({group: 9}).count()",
+        "r.table('t').filter(row => row('text').match('^b')).count()",
     ] {
         let calls = servers.calls(query);
         assert!((1..=8).contains(&calls), "{calls} calls for {query}");

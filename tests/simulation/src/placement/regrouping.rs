@@ -1,6 +1,6 @@
 //! A table of the last release that is converted from its ranges, and then grows.
 
-use photondb_catalog::{Replicas, TableOptions};
+use photondb_catalog::{Replicas, Table, TableOptions};
 use photondb_protocol::placement::{Observation, RangeCondition, regroup};
 
 use super::{Checked, Disk, GROUP_BYTES, ROUNDS, World, ZONES};
@@ -32,13 +32,18 @@ impl World {
         self.sizes.values_mut().for_each(|size| *size = bytes);
     }
 
+    fn has_all_ranges(&self, table: &Table) -> bool {
+        table.shards.iter().all(|shard| shard.replicas.iter().any(|server| self.is_up(*server)))
+    }
+
     pub(super) fn convert_and_split(&mut self, observation: &Observation) -> Checked {
         let state = self.catalog.state();
         let Ok(table) = state.table("test", NAME) else { return Ok(()) };
-        let is_available =
-            table.shards.iter().all(|shard| shard.replicas.iter().any(|server| self.is_up(*server)));
-        let condition =
-            if is_available { RangeCondition::Divided(RANGES) } else { RangeCondition::Unavailable };
+        let condition = if self.has_all_ranges(table) {
+            RangeCondition::Divided(RANGES)
+        } else {
+            RangeCondition::Unavailable
+        };
         let ranges = Vec::from_iter(table.partitioning.home.is_none().then_some((table.id, condition)));
 
         if regroup(&self.catalog, observation, &ranges, |id| self.sizes.get(&id).copied())?.begun.is_none() {
@@ -58,10 +63,14 @@ impl World {
     pub(super) fn check_regrouped(&self) -> Checked {
         let state = self.catalog.state();
         let Ok(table) = state.table("test", NAME) else { return Ok(()) };
-        let Some(home) = &table.partitioning.home else { return Err("a table keeps its ranges".into()) };
 
-        // A split may find no room on a small disk.
+        // A copy may find no room on a small disk, and both replicas of a range may have been destroyed before it began.
         let may_wait = self.servers.values().any(|server| matches!(server.disk, Disk::Small(_)));
+        let Some(home) = &table.partitioning.home else {
+            let is_blocked = may_wait || !self.has_all_ranges(table);
+            return if is_blocked { Ok(()) } else { Err("a table keeps its ranges".into()) };
+        };
+
         let count = home.shards.len();
         if count > FINAL_PARTITIONS || count < FINAL_PARTITIONS && !may_wait {
             return Err(format!("a table that has grown ends with {count} partitions").into());

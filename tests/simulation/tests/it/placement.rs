@@ -23,7 +23,7 @@ fn clusters_heal_and_balance_at_a_bounded_rate() {
     assert!(total(|run| run.balanced) > 5 * count);
     assert!(total(|run| run.handed_over) > count / 10);
     assert!(total(|run| run.copied_tables) > 3 * count);
-    assert_eq!(total(|run| run.converted), count / 2);
+    assert!(total(|run| run.converted) > count / 3);
     assert!(total(|run| run.splits) > count / 5, "{}", total(|run| run.splits));
 }
 

@@ -373,13 +373,13 @@ impl TableCopy<'_> {
     /// Whether no index is being built, and the target has those that the source has.
     fn has_indexes(&mut self, table: &Table) -> Result<bool> {
         let layout = table.layout();
-        for index in layout.indexes.iter().map(|index| index.id).chain(layout.expiry.map(|expiry| expiry.id))
-        {
+        let indexes = layout.indexes.iter().map(|index| (index.id, index.stays_in_root()));
+        for (index, stays_in_root) in indexes.chain(layout.expiry.map(|expiry| (expiry.id, false))) {
             let mut progress = self.root.tables.index_progress(table.id, index)?;
             if progress.error.is_some() {
                 continue;
             }
-            if let Some(target) = target_of(table).filter(|_| progress.ready) {
+            if let Some(target) = target_of(table).filter(|_| progress.ready && !stays_in_root) {
                 progress = index_progress(self.peers, &target, index)?;
             }
             if !progress.ready {

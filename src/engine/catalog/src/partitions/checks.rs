@@ -7,7 +7,7 @@ use photondb_table::{PartitionBy, TableType};
 use super::Result;
 use super::fitting::GROUPS_PER_SERVER_MAX;
 use super::servers::group_counts;
-use crate::codec::FORMAT_VERSION_ORDINARY_PARTITIONS;
+use crate::codec::{FORMAT_VERSION_ORDINARY_PARTITIONS, FORMAT_VERSION_SHARED_GROUPS};
 use crate::command::Edit;
 use crate::staging::is_staged;
 use crate::{AUTH_DATABASE, CatalogError, State, TREE_DATABASE, Table};
@@ -27,8 +27,9 @@ pub(crate) fn check(old: &State, edit: &mut Edit) -> Result<()> {
     check_tables(old, &edit.state)?;
 
     let changed = old.changed_tables(&edit.state);
-    if changed.into_iter().any(|(_, table)| table.is_some_and(|table| needs_newer_format(table))) {
-        edit.state.require_format(FORMAT_VERSION_ORDINARY_PARTITIONS);
+    let needed = changed.into_iter().filter_map(|(_, table)| needed_format(table?)).max();
+    if let Some(format) = needed {
+        edit.state.require_format(format);
     }
     Ok(())
 }
@@ -66,16 +67,25 @@ fn replica_count(table: &Table) -> usize {
 /// Something that only the tables of the root can have.
 pub(super) fn root_feature(state: &State, table: &Table) -> Option<&'static str> {
     let is_stream = matches!(table.declarations().table_type, Some(TableType::Stream { .. }));
+    let is_source = !table.dependents.is_empty() || !table.rollups.is_empty();
     let features = [
         (
             is_root_database(&state.database_name(table)),
             "the tables of accounts, Redis, Firebase and FluxionDB are",
         ),
-        (table.view.is_some() || !table.dependents.is_empty(), "live materialised views are"),
-        (!table.rollups.is_empty() || state.source_rollup(table).is_some(), "rollups are"),
+        (
+            table.view.is_some() || state.source_rollup(table).is_some(),
+            "the results of live views and rollups are",
+        ),
+        // The servers of the last release would write without leaving notes.
+        (
+            is_source && !state.is_upgraded(),
+            "until the upgrade of the cluster is finished, live views and rollups are",
+        ),
         (table.sync.is_replica, "the tables of an application's replica are"),
         // Each group deletes its expired rows by itself, so the root could not log that.
         (table.sync.change_log.is_some() && table.expiry.is_some(), "a change log together with `ttl` is"),
+        (is_source && table.expiry.is_some(), "live views or rollups together with `ttl` are"),
         (table.is_tiered, "cold storage is"),
         (is_stream, "a stream table is"),
     ];
@@ -95,8 +105,17 @@ fn check_owners(state: &State, table: &Table) -> Result<()> {
     Ok(())
 }
 
+/// The format that the features of a partitioned table need, beyond that of partitions.
+fn needed_format(table: &Table) -> Option<u64> {
+    let is_source = !table.dependents.is_empty() || !table.rollups.is_empty();
+    if is_source && table.partitioning.is_used() {
+        return Some(FORMAT_VERSION_SHARED_GROUPS);
+    }
+    has_ordinary_features(table).then_some(FORMAT_VERSION_ORDINARY_PARTITIONS)
+}
+
 /// Whether a table has a change log or unique values across partitions: now, during a move or afterwards.
-fn needs_newer_format(table: &Table) -> bool {
+fn has_ordinary_features(table: &Table) -> bool {
     if table.partitioning.is_used() && table.sync.change_log.is_some() {
         return true;
     }

@@ -91,8 +91,12 @@ pub fn gather_partitions(snapshot: &dyn Snapshot) -> Result<(Batch, Vec<Partitio
                 Arc::make_mut(index).ready = false;
             }
 
-            let ready =
-                table.layout().indexes.into_iter().filter(|index| index.ready).map(|index| index.tree);
+            let ready = table
+                .layout_in_groups()
+                .indexes
+                .into_iter()
+                .filter(|index| index.ready)
+                .map(|index| index.tree);
             let expiry = table.expiry.iter().filter(|expiry| expiry.ready).map(|expiry| expiry.tree);
             gathered.push(PartitionedTrees {
                 table: table.id,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use photondb_base::platform::Instant;
 use photondb_base::{Cancel, GroupId, TableId};
-use photondb_table::{Arrival, ShardMap};
+use photondb_table::{Arrival, ShardMap, ViewLayout};
 
 use super::{GroupSet, Move, Partitioning, Regrouping, Result, regrouping};
 use crate::command::{Command, Edit};
@@ -159,8 +159,31 @@ pub(crate) fn apply(edit: &mut Edit, step: PartitionStep) -> Result<()> {
         PartitionStep::Regroup(table, regrouping) => regrouping::apply(edit, &table, regrouping)?,
         PartitionStep::SetPending(table, indexes) => set_pending(edit, table, indexes),
         PartitionStep::SetEpoch(group, epoch) => {
-            change_set(edit, group, |set| set.epochs[(group.0 - set.first.0) as usize] = epoch)
+            change_set(edit, group, |set| set.epochs[(group.0 - set.first.0) as usize] = epoch);
+            derive_again(edit, group)?;
         }
+    }
+    Ok(())
+}
+
+/// Computes the views and rollups of a group's tables from the start, because its repair may have lost rows.
+fn derive_again(edit: &mut Edit, group: GroupId) -> Result<()> {
+    let is_affected = |table: &&Arc<Table>| {
+        let is_source = !table.dependents.is_empty() || !table.rollups.is_empty();
+        is_source && table.partitioning.home.as_ref().is_some_and(|home| home.groups().contains(&group))
+    };
+    let affected: Vec<TableId> =
+        edit.state.partitioned_tables().filter(is_affected).map(|table| table.id).collect();
+    for id in affected {
+        let mut table = Table::clone(edit.state.table_by_id(id).ok_or(CatalogError::TableGone)?);
+        for rollup in &mut table.rollups {
+            edit.batch.drop_tree(rollup.tree);
+            rollup.tree = edit.new_tree();
+            rollup.id = ViewLayout::index_id(rollup.tree);
+            rollup.ready = false;
+        }
+        store(edit, table);
+        crate::views::restart(edit, id)?;
     }
     Ok(())
 }

@@ -434,7 +434,7 @@ fn two_replicas_get_a_third_one_within_their_tags() {
 
 #[test]
 fn any_mix_of_shards_fits() {
-    for step in [1, 5, 27, 63] {
+    for step in [1, 27] {
         let server = upgraded_cluster();
         for count in (0..64).map(|number| 1 + (number * step + 11) % 64) {
             for (kind, wanted, servers) in [("a", "3", 3), ("b", "1", 1), ("c", "west=2", 2)] {

@@ -162,35 +162,67 @@ impl Effect {
             None => batch.delete(state.layout.tree, &self.key),
         }
         for (index, sets) in state.indexes.iter().zip(&scratch.sets) {
-            if index.has_view_notes {
-                touched.note_document(index, &self.key);
+            // The commit of a partitioned table has added those by `apply_in_root`.
+            if state.layout.partitions.is_none() || !index.stays_in_root() {
+                due = due.min(self.apply_to_index(index, sets, batch, touched, is_expired));
             }
-            if index.changed.is_tracked() && self.old.is_some() && sets.old != sets.new {
-                index.changed.add(&self.key);
-            }
-            // A new entry with the same key replaces the old one.
-            let replaces = |old: &Entry, new: &Entry| old.key.cmp(&new.key);
-            difference_by(&sets.old, &sets.new, replaces, |entry| {
-                if is_expired {
-                    touched.expire(index, entry, batch);
-                } else {
-                    touched.change(index, entry);
-                }
-                batch.delete(index.tree, &entry.key);
-            });
-            difference(&sets.new, &sets.old, |entry| {
-                if index.expiry {
-                    due = due.min(expiry::due_of(entry.secondary()));
-                }
-                match self.old {
-                    None => touched.add(index, entry, batch),
-                    Some(_) => touched.change(index, entry),
-                }
-                entry.put(batch, index.tree);
-            });
+        }
+        due
+    }
+
+    /// The part of [`Effect::apply`] that the groups of a partitioned table leave to the root.
+    pub(crate) fn apply_in_root(
+        &self,
+        state: &TableState,
+        batch: &mut Batch,
+        scratch: &Scratch,
+        touched: &mut Touched,
+    ) {
+        for (index, sets) in
+            state.indexes.iter().zip(&scratch.sets).filter(|(index, _)| index.stays_in_root())
+        {
+            self.apply_to_index(index, sets, batch, touched, false);
+        }
+    }
+
+    #[inline(always)]
+    fn apply_to_index(
+        &self,
+        index: &OpenIndex,
+        sets: &EntrySets,
+        batch: &mut Batch,
+        touched: &mut Touched,
+        is_expired: bool,
+    ) -> u64 {
+        let mut due = NEVER_DUE;
+        if index.has_view_notes {
+            touched.note_document(index, &self.key);
+        }
+        if index.changed.is_tracked() && self.old.is_some() && sets.old != sets.new {
+            index.changed.add(&self.key);
+        }
+        // A new entry with the same key replaces the old one.
+        let replaces = |old: &Entry, new: &Entry| old.key.cmp(&new.key);
+        difference_by(&sets.old, &sets.new, replaces, |entry| {
             if is_expired {
-                touched.expire_skipped(index, &sets.old);
+                touched.expire(index, entry, batch);
+            } else {
+                touched.change(index, entry);
             }
+            batch.delete(index.tree, &entry.key);
+        });
+        difference(&sets.new, &sets.old, |entry| {
+            if index.expiry {
+                due = due.min(expiry::due_of(entry.secondary()));
+            }
+            match self.old {
+                None => touched.add(index, entry, batch),
+                Some(_) => touched.change(index, entry),
+            }
+            entry.put(batch, index.tree);
+        });
+        if is_expired {
+            touched.expire_skipped(index, &sets.old);
         }
         due
     }

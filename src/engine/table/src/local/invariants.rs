@@ -60,7 +60,9 @@ pub(super) fn check_transaction<'a>(
 fn check_rows(state: &TableState, has: impl Fn(TreeId) -> bool) -> Result<(), BrokenInvariant> {
     let id = state.layout.id;
     invariant!(has(state.layout.tree), "one batch has all changed documents of the table {id}");
-    for index in &state.indexes {
+
+    // The rows of a partitioned table only come here when it moves, which changes none of them.
+    for index in state.indexes.iter().filter(|_| state.layout.partitions.is_none()) {
         invariant!(
             !index.has_view_notes || has(index.tree),
             "a batch has the notes for all views of the table {id}"

@@ -182,7 +182,11 @@ impl Materializer {
         let inputs = &inputs.collect::<Result<Vec<_>, _>>()?;
         let primary_key = &table.state().layout.primary_key.clone();
         let update = Update { engine, worker: self, table, primary_key, index, view, program, inputs };
-        let is_complete = update.run(Instant::now() + TURN)?;
+        let is_complete = match update.run(Instant::now() + TURN) {
+            // An input has moved, or one of its groups has a new leader. The next turn takes another snapshot.
+            Err(TableError::Moved | TableError::Conflict) => return Err(TableError::IndexNotReady(index.id)),
+            result => result?,
+        };
         *idle_at = position.filter(|_| is_complete);
         self.builder.keep_up_table(table);
         Ok(is_complete)

@@ -533,8 +533,7 @@ impl Shards for LocalShards {
 
     fn index_skipped(&self, table: TableId, index: IndexId) -> Result<Option<u64>, TableError> {
         let table = self.table(table)?;
-        self.in_partitions(&table, ReadMode::Single, None, |view, table| view.index_skipped(table, index))
-            .unwrap_or_else(|| self.skipped(&table, index))
+        self.skipped_in_partitions(&table, index).unwrap_or_else(|| self.skipped(&table, index))
     }
 
     fn index_failures(&self, table: TableId, index: IndexId) -> Result<Option<IndexFailures>, TableError> {

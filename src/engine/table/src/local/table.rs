@@ -457,6 +457,11 @@ impl OpenIndex {
         self.failure().map(|failure| &failure.error).or_else(|| self.definition().err())
     }
 
+    /// See [`IndexLayout::stays_in_root`].
+    pub(crate) fn stays_in_root(&self) -> bool {
+        self.has_view_notes || self.rollup.is_some()
+    }
+
     /// Whether it has the state of a view or a rollup.
     pub(crate) fn is_materialized(&self) -> bool {
         self.rollup.is_some() || self.view.is_some()

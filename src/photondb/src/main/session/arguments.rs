@@ -1,7 +1,7 @@
 //! The options that select the database of a command and its user.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -65,6 +65,18 @@ pub struct SessionArguments {
 }
 
 impl SessionArguments {
+    /// The arguments for opening a directory as `admin`, with the same keys.
+    pub fn for_directory(&self, directory: &Path) -> Self {
+        Self {
+            user: "admin".to_owned(),
+            password: false,
+            password_file: None,
+            token_file: None,
+            data_dir: Some(directory.to_owned()),
+            ..self.clone()
+        }
+    }
+
     /// Connects to a server, or opens a data directory.
     pub fn open(&self) -> Result<Session, CommandError> {
         match &self.data_dir {

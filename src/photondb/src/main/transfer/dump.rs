@@ -15,10 +15,10 @@ use photondb_restore::{Cause, Denials, EmptyDatabase, Server, deleted_rows_of, d
 
 use crate::admin::moment::{moment_name, now_ms};
 use crate::command_error::{self, CommandError};
-use crate::output::{counted, number};
+use crate::output::{OutputArguments, counted, number};
 use crate::printable::printable;
 use crate::progress::Progress;
-use crate::session::Session;
+use crate::session::{Session, SessionArguments};
 use crate::transfer::completeness::Completeness;
 use crate::transfer::nameless_file::{NamelessFile, exists_already, folder_of};
 use crate::transfer::saved_access::{self, Contents, UserChoice};
@@ -122,6 +122,27 @@ struct Totals {
 /// Runs the command.
 pub fn run(arguments: &DumpArguments) -> ExitCode {
     command_error::run(|| dump(arguments))
+}
+
+/// Dumps some tables of a data directory in silence, or all of it if none are chosen. `session` names the directory.
+pub(super) fn dump_directory(
+    session: SessionArguments,
+    export: Vec<TableChoice>,
+    file: &Path,
+) -> Result<(), CommandError> {
+    dump(&DumpArguments {
+        file: Some(file.to_owned()),
+        users: export.is_empty(),
+        without_users: !export.is_empty(),
+        export,
+        db: DatabaseOption::default(),
+        allow_incomplete: false,
+        overwrite_file: true,
+        temp_dir: None,
+        clients: 1,
+        read_outdated: false,
+        tool: ToolArguments { quiet: true, output: OutputArguments::default(), session },
+    })
 }
 
 fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {

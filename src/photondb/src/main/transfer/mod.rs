@@ -1,6 +1,7 @@
 //! The commands that move documents into and out of a server.
 
 mod access;
+mod backup_in_parts;
 mod completeness;
 mod destination;
 mod documents;

@@ -1,8 +1,8 @@
-//! `photondb restore`: restores tables from an archive, or a data directory from backups.
+//! `photondb restore`: restores tables from an archive or from backups, or a data directory from backups.
 
 use std::collections::BTreeMap;
 use std::io::Read;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -23,6 +23,7 @@ use crate::printable::printable;
 use crate::progress::Progress;
 use crate::session::Session;
 use crate::transfer::access::{self, Access};
+use crate::transfer::backup_in_parts::BackupInParts;
 use crate::transfer::destination::{self, Incomplete, NamesakeOption, Placement};
 use crate::transfer::loader::{Conflict, LoadOptions, Loader, Refused};
 use crate::transfer::table_choice::{
@@ -43,6 +44,9 @@ Examples:
       The same from a download of the page Backups.
   photondb restore http://files.example/backups --data-dir photondb_data
       The same from a directory of a web server. Only the necessary files are downloaded.
+  photondb restore /backups --connect db.example:28015
+      Restore the tables and users of backups into a running cluster, as if they were a dump. No
+      single disk needs room for the partitioned tables.
 
 Missing databases and tables are created. If a table already exists, nothing is restored, unless
 --force is set. That also completes a restore that was interrupted. Archives can be created by
@@ -105,8 +109,8 @@ pub struct RestoreArguments {
     #[arg(long)]
     hard_durability: bool,
 
-    /// Ignored; accepted for compatibility with RethinkDB's tool
-    #[arg(long, value_name = "DIR", hide = true)]
+    /// Folder for the unpartitioned tables of a backup on their way into a running cluster; the system's by default
+    #[arg(long, value_name = "DIR")]
     temp_dir: Option<PathBuf>,
 
     #[command(flatten)]
@@ -118,36 +122,62 @@ pub struct RestoreArguments {
 
 /// Runs the command.
 pub fn run(arguments: &RestoreArguments) -> ExitCode {
-    command_error::run(|| match restore_backup::applies(&arguments.file, &arguments.backup) {
-        true => restore_directory(arguments),
-        false => restore(arguments),
+    command_error::run(|| {
+        let session = &arguments.tool.session;
+        if !restore_backup::applies(&arguments.file, &arguments.backup) {
+            restore(arguments, &Archive::open(&arguments.file, session.keys.get())?, None)
+        } else if let Some(directory) = &session.data_dir {
+            restore_directory(arguments, directory)
+        } else {
+            restore_backup_into_server(arguments)
+        }
     })
 }
 
-fn restore_directory(arguments: &RestoreArguments) -> Result<(), CommandError> {
+fn restore_backup_into_server(arguments: &RestoreArguments) -> Result<(), CommandError> {
+    let session = &arguments.tool.session;
+    let (set, moment) = restore_backup::choose(&arguments.file, &arguments.backup, session)?;
+    if set.histories().is_empty() && set.unreadable().is_empty() {
+        let text = "it has no backups; exports and extracted dumps are imported with `photondb import -d`";
+        return Err(CommandError::Usage(format!("{} cannot be restored: {text}", arguments.file.display())));
+    }
+    let plan = set.plan(moment)?;
+    photondb_server::backups::check_single_database(&set, moment)?;
+    restore_backup::print_alternatives(&set, &set.histories(), &plan);
+
+    let temporary = arguments.temp_dir.clone().unwrap_or_else(std::env::temp_dir);
+    let (parts, outline) = BackupInParts::begin(plan, &temporary, session)?;
+    restore(arguments, &outline, Some(&parts))
+}
+
+fn restore_directory(arguments: &RestoreArguments, directory: &Path) -> Result<(), CommandError> {
     let RestoreArguments { file, backup, tool, .. } = arguments;
     if !arguments.db.choices(&arguments.import)?.is_empty() {
         let text = "--import and --db select tables of an archive; a backup is restored whole";
         return Err(CommandError::Usage(text.to_owned()));
     }
-    restore_backup::restore(file, backup, &tool.session, tool.quiet, tool.output)?;
-    let Some(directory) = tool.session.data_dir.as_ref().filter(|_| arguments.pause_expiry) else {
+    restore_backup::restore(file, directory, backup, &tool.session, tool.quiet, tool.output)?;
+    if !arguments.pause_expiry {
         return Ok(());
-    };
+    }
     let database = Database::open(&data_directory::copy_options(directory, tool.session.keys.get()))
-        .map_err(|source| CommandError::Open { directory: directory.clone(), source })?;
+        .map_err(|source| CommandError::Open { directory: directory.to_owned(), source })?;
     for sentence in photondb_restore::pause_expiry(&mut Session::Embedded(Arc::new(database)))? {
         eprintln!("warning: {}", printable(&sentence));
     }
     Ok(())
 }
 
-fn restore(arguments: &RestoreArguments) -> Result<(), CommandError> {
-    let archive = Archive::open(&arguments.file, arguments.tool.session.keys.get())?;
+/// Restores an archive. If it is the outline of a backup, the `parts` have further rows.
+fn restore(
+    arguments: &RestoreArguments,
+    archive: &Archive,
+    parts: Option<&BackupInParts>,
+) -> Result<(), CommandError> {
     let saved = archive.tables().iter().filter_map(|table| table.description.as_ref());
     let mut choices = with_saved_schemas(&arguments.db.choices(&arguments.import)?, saved);
-    let empty_databases = choose_empty_databases(&archive, &mut choices);
-    let mut targets = choose(&archive, &empty_databases, &choices)?;
+    let empty_databases = choose_empty_databases(archive, &mut choices);
+    let mut targets = choose(archive, &empty_databases, &choices)?;
     let mut session = arguments.tool.session.open()?;
     photondb_restore::look(&mut session, &mut targets)?;
     photondb_restore::check(&mut session, &targets, arguments.force)?;
@@ -155,18 +185,22 @@ fn restore(arguments: &RestoreArguments) -> Result<(), CommandError> {
     let mut options = RestoreOptions {
         empty_databases,
         pauses_expiry: has_chosen_expiry.then_some(arguments.pause_expiry),
-        plugins: plugins_of(&archive, &targets, choices.is_empty())?,
+        plugins: plugins_of(archive, &targets, choices.is_empty())?,
         ..arguments.placement.options(arguments.no_secondary_indexes)
     };
     let is_chosen = |archived: &&ArchivedTable| is_chosen(&choices, &archived.database, &archived.table);
     let bytes = archive.tables().iter().filter(is_chosen).map(|archived| archived.documents_bytes).sum();
     let progress = Progress::start(bytes, arguments.tool.quiet);
-    let access = restore_users(&mut session, arguments, &archive, &choices, &progress)?;
-    options.grants = saved_grants(&mut session, arguments, &archive)?;
-    let source = Source { archive: &archive, arguments, progress: &progress };
+    let access = restore_users(&mut session, arguments, archive, &choices, &progress)?;
+    options.grants = saved_grants(&mut session, arguments, archive)?;
+    let source = Source { archive, arguments, progress: &progress };
     let restored =
         destination::restore(&mut session, &mut targets, &options, access, &progress, |session, tables| {
-            source.load(session, tables)
+            let mut incomplete = source.load(session, tables)?;
+            if let Some(parts) = parts {
+                incomplete.extend(source.load_parts(session, tables, parts)?);
+            }
+            Ok(incomplete)
         })?;
     let indexes = restored.into_result().map_err(|error| {
         error.unfinished("all else was restored; after removing the cause, --force completes the tables that lack documents or rules")
@@ -331,6 +365,31 @@ impl Source<'_> {
             refused_before = refused;
             pending.retain(|name, _| refusals.contains_key(*name));
         }
+        Ok(incomplete)
+    }
+
+    /// Loads the rows of some tables that the outline of a backup lacks.
+    fn load_parts(
+        &self,
+        session: &mut Session,
+        tables: &[Load<'_>],
+        parts: &BackupInParts,
+    ) -> Result<Incomplete, CommandError> {
+        let is_wanted = |name: &TableName| tables.iter().any(|table| table.target.name == *name);
+        let saved = Identities::saved(self.archive.access()?.as_ref());
+        let mut incomplete = Incomplete::new();
+        parts.each(is_wanted, |archive| {
+            // Only the rows show all their owners, whose names must not pass to anybody else.
+            let mut owners =
+                RowOwners::new(saved.clone(), Identities::read(session)?, self.arguments.namesakes.policy());
+            owners.add_archive(archive, |table| is_wanted(&name_of(table)))?;
+            for warning in owners.protect(session)? {
+                self.progress.warn(&format!("warning: {warning}"));
+            }
+
+            incomplete.extend(Source { archive, ..*self }.load(session, tables)?);
+            Ok(())
+        })?;
         Ok(incomplete)
     }
 

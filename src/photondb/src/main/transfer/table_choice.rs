@@ -100,7 +100,7 @@ pub struct TableChoice {
 }
 
 impl TableChoice {
-    fn new(database: &str, table: Option<&str>) -> Self {
+    pub(super) fn new(database: &str, table: Option<&str>) -> Self {
         Self { database: database.to_owned(), table: table.map(str::to_owned), schemas: BTreeSet::new() }
     }
 

@@ -80,7 +80,7 @@ fn ranges_are_converted_under_load_after_the_upgrade() {
     ["t", "viewed", "whole"].into_iter().for_each(|table| create(&servers[0], table));
     run(
         &servers[0],
-        "r.table('viewed').config().update({views: [{into: 'sizes', query: 'r.table(\"viewed\").group(\"group\").count()'}]})",
+        "r.table('viewed').config().update({ttl: {field: 'expires'}, views: [{into: 'sizes', query: 'r.table(\"viewed\").group(\"group\").count()'}]})",
     );
     run(&servers[0], "r.table('sizes').sync()");
     divide(&mut servers, &["t", "viewed"], 3, 2);
@@ -94,7 +94,7 @@ fn ranges_are_converted_under_load_after_the_upgrade() {
     let groups = "r.db('rethinkdb').table('groups').map(group => [group('tables'), group('ready_replicas').count()]).distinct()";
     wait("the partitions", || (ask(&servers[2], groups).ok()? == r#"[[["t"],3]]"#).then_some(()));
     let reason = "r.table('viewed').status()('whole_copy')";
-    assert!(wait("the whole copies", || ask(&servers[2], reason).ok()).contains("live materialised views"));
+    assert!(wait("the whole copies", || ask(&servers[2], reason).ok()).contains("together with `ttl`"));
     run(&servers[2], "r.db('test').wait()");
     let count = writer.finish();
 

@@ -181,11 +181,6 @@ pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateVi
             .with_hint("A plain view shows each user their own rows."));
     }
     let name = view_name(create, &query)?;
-    let is_partitioned = |table: &Arc<Table>| table.partitioning.is_used();
-    let reads_partitions = query
-        .tables
-        .iter()
-        .any(|table| change.state.table_by_id(TableId(table.id)).is_some_and(is_partitioned));
     let lookup = change.lookup();
     let Some(draft) = change.create(&name, create.if_not_exists)? else {
         return Ok("CREATE MATERIALIZED VIEW".to_owned());
@@ -196,9 +191,6 @@ pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateVi
         return Err(Error::internal("a query was bound as a write"));
     };
     let compile = || {
-        if reads_partitions {
-            return Err(Error::unsupported("a live view of a partitioned table"));
-        }
         owners::check_live_view(lookup, draft.database, &query)?;
         check_stored_columns(plan).and_then(|()| LiveView::compile(host, &draft.table.schema, plan, &names))
     };

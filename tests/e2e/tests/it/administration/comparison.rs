@@ -54,6 +54,8 @@ const VARIABLE: [&str; 14] = [
     "timestamp",
     "version",
 ];
+/// Fields that RethinkDB's `server_status` and `table_config` lack.
+const ADDED: [&str; 2] = ["encrypted", "partition"];
 /// Fields with the servers of a shard.
 const SERVERS: [&str; 4] = ["nonvoting_replicas", "primary_replica", "primary_replicas", "replicas"];
 
@@ -73,10 +75,16 @@ pub fn differs(recorded: &Recorded, answer: &Result<Value, String>, order: &str)
     if recorded.how == How::Shape {
         return (!has_shape(answer, &recorded.answer)).then(|| difference(answer, &recorded.answer));
     }
+
+    // Tables share groups where they can, so their partitions need not be on the servers that RethinkDB would choose.
+    let is_partitioned = answer.to_string().contains(r#""partition":"#);
     let has_placements = recorded.placements.is_some();
     let [found, expected] = [answer, &recorded.answer].map(|value| comparable(value, has_placements));
     if found != expected {
         return Some(difference(&found, &expected));
+    }
+    if is_partitioned {
+        return None;
     }
     let (found, expected) = (placements(answer).join(" "), recorded.placements.as_ref()?.get(order)?);
     (found != *expected).then(|| difference(&found, expected))
@@ -99,10 +107,8 @@ fn comparable(value: &Value, hides_servers: bool) -> Value {
                 };
                 (name.clone(), value)
             };
-            // RethinkDB's `server_status` lacks this one.
-            Value::Object(
-                fields.iter().filter(|(name, _)| *name != "encrypted").map(field).collect::<Map<_, _>>(),
-            )
+            let known = fields.iter().filter(|(name, _)| !ADDED.contains(&name.as_str()));
+            Value::Object(known.map(field).collect::<Map<_, _>>())
         }
         other => other.clone(),
     }

@@ -187,7 +187,8 @@ fn start(folder: &Path, wanted: &[(&'static str, &[&str])]) -> BTreeMap<&'static
     for (name, tags) in wanted {
         let own = if servers.is_empty() { first } else { port() };
         let mut arguments = vec!["--server-name", name, "--cluster-secret", SECRET, "--cache-size", "256"];
-        arguments.push("--no-update-check");
+        // Balancing would move replicas between two questions.
+        arguments.extend(["--no-update-check", "--automatic-sharding=false"]);
         arguments.extend(tags.iter().flat_map(|tag| ["--server-tag", tag]));
         let mut arguments: Vec<String> = arguments.into_iter().map(str::to_owned).collect();
         arguments.extend(["--cluster-port".to_owned(), own.to_string()]);

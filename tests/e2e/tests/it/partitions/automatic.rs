@@ -104,7 +104,7 @@ fn a_lost_server_is_replaced_and_a_new_one_gets_its_share() {
     // Each server now has all rows.
     let server = fourth.server.as_ref().expect("it runs");
     assert_eq!(ask(&mut connect(server), "r.table('t', {readMode: 'outdated'}).sum('n')"), 1350);
-    assert_eq!(run(server, "r.table('t').rebalance()('rebalanced')"), 0);
+    assert_eq!(run(server, "r.table('t').rebalance()('rebalanced')"), 1);
 }
 
 #[test]

@@ -117,6 +117,7 @@ fn a_table_with_more_shards_than_groups_answers_as_rethinkdb_does() {
     assert_eq!(ask("r.table('wide').reconfigure({shards: 50, replicas: 2})('reconfigured')"), 1);
     ask("r.table('wide').wait()");
     assert_eq!(ask(counts), json!([50, 50, 50]));
+    assert_eq!(ask("r.table('wide').rebalance()('rebalanced')"), 1);
     assert_eq!(ask("r.db('rethinkdb').table('groups').count()"), 3);
     assert_eq!(
         run(

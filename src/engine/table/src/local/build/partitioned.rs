@@ -1,22 +1,30 @@
-//! The indexes of partitioned tables. Each group builds its own part.
+//! The indexes of partitioned tables. Each group builds its own part, but the root builds the entries of a rollup from all of them.
 
 use std::collections::VecDeque;
+use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use photondb_base::{Cancel, Scheduler, Task};
+use photondb_datum::Datum;
 use photondb_storage::Batch;
 
 use super::{Build, Builder};
+use crate::local::effect::{Scratch, entries_for};
 use crate::local::partitioned::unique::find_duplicate;
 use crate::local::table::{BuildFailure, OpenIndex, OpenTable};
-use crate::{IndexProgress, PartitionedTable, Partitions, RowError, TableError};
+use crate::{
+    Budget, DatumRange, IndexProgress, PartitionedTable, Partitions, ReadMode, ReadOp, RowError, Source,
+    TableError, ViewKind,
+};
 
 /// Interval at which the groups are asked for their progress.
 const POLL_PERIOD: Duration = Duration::from_millis(30);
 /// A build fails when its groups have said so often that they lack the index. They can lag behind the catalog for a moment.
 const DENIALS_MAX: u64 = 300;
+/// The rows that the build of a rollup reads while writes wait.
+const COVERED: Budget = Budget { rows_max: 2048, bytes_max: 2 << 20 };
 /// Pause after groups could not confirm an index yet.
 const CONFIRMATION_PAUSE: Duration = Duration::from_secs(1);
 
@@ -54,7 +62,11 @@ impl Builder {
         let Some(partitions) = self.partitions.get() else { return false };
 
         let build = Build { builder: self, table, index };
-        match build.poll_groups(partitions.as_ref(), &partitioned) {
+        let is_built = match index.stays_in_root() {
+            true => build.cover_groups(partitions.as_ref(), &partitioned).map(|()| true),
+            false => build.poll_groups(partitions.as_ref(), &partitioned),
+        };
+        match is_built {
             Ok(true) => return true,
             Ok(false) => {}
             Err(error) => {
@@ -79,7 +91,8 @@ impl Builder {
         }
 
         let mut unconfirmed = self.unconfirmed.lock();
-        let ready = indexes.iter().filter(|index| index.ready.load(Ordering::Acquire));
+        let ready =
+            indexes.iter().filter(|index| index.ready.load(Ordering::Acquire) && !index.stays_in_root());
         unconfirmed.indexes.extend(ready.map(|index| (Arc::clone(table), Arc::clone(index))));
         if unconfirmed.indexes.is_empty() || unconfirmed.is_running || unconfirmed.cancel.is_cancelled() {
             return;
@@ -132,14 +145,15 @@ impl Builder {
         let state = table.state();
         let mut batch = Batch::new();
         batch.drop_tree(state.layout.tree);
-        state.indexes.iter().for_each(|index| batch.drop_tree(index.tree));
+        let moving = || state.indexes.iter().filter(|index| !index.stays_in_root());
+        moving().for_each(|index| batch.drop_tree(index.tree));
         let alone = table.gate.enter_alone();
         if !table.is_partitioned() {
             return Err(TableError::Moved);
         }
         self.engine.commit(batch)?;
         drop(alone);
-        for index in state.indexes.iter().filter(|index| index.error().is_none()) {
+        for index in moving().filter(|index| index.error().is_none()) {
             Build { builder: self, table, index }.complete(index.usable_definition()?.method.as_ref())?;
         }
         Ok(())
@@ -147,6 +161,44 @@ impl Builder {
 }
 
 impl Build<'_> {
+    /// Stores the entries for the rows of all groups in the root. After an error it begins again, which does no harm.
+    fn cover_groups(&self, partitions: &dyn Partitions, table: &PartitionedTable) -> Result<(), TableError> {
+        // Until the groups have followed the catalog, they accept writes that pass the root by.
+        drop(partitions.fence(table)?);
+
+        let (engine, index) = (&self.builder.engine, self.index);
+        let mut rest = DatumRange::all();
+        let mut scratch = Scratch::default();
+        index.rows_processed.store(0, Ordering::Relaxed);
+        index.rows_total.store(partitions.sizes(table).rows, Ordering::Relaxed);
+        loop {
+            // All commits pass this gate, so none changes a row between its read and the storing of its entries.
+            let _alone = self.table.gate.enter_alone();
+            self.check_wanted()?;
+            let state = self.table.state();
+            let table = state.partitioned().ok_or(TableError::Moved)?;
+            let view = partitions.view(engine.snapshot(), ViewKind::Read(ReadMode::Single));
+            let mut documents = Vec::new();
+            let has_more = view
+                .read(&table, ReadOp::new(table.id, Source::Primary(rest.clone())), None)?
+                .next_batch(COVERED, &mut documents)?;
+
+            let mut batch = Batch::new();
+            for document in &documents {
+                let key = document.get(&table.primary_key).unwrap_or(Datum::Null);
+                entries_for(index, &state.key(&key)?, document, &mut scratch)
+                    .map_err(TableError::IndexQuery)?;
+                scratch.entries().iter().for_each(|entry| entry.put(&mut batch, index.tree));
+                rest.left = Bound::Excluded(key);
+            }
+            engine.commit(batch)?;
+            index.rows_processed.fetch_add(documents.len() as u64, Ordering::Relaxed);
+            if !has_more {
+                return Ok(());
+            }
+        }
+    }
+
     /// Asks the groups once whether they are finished, and gives the index up if they never will be.
     fn poll_groups(&self, partitions: &dyn Partitions, table: &PartitionedTable) -> Result<bool, TableError> {
         let index = self.index;

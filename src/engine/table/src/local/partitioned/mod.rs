@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use photondb_base::platform::Instant;
-use photondb_base::{TableId, inline_budget};
+use photondb_base::{IndexId, TableId, inline_budget};
 use photondb_datum::{Datum, Text};
 use photondb_storage::{Snapshot, StorageError};
 
@@ -182,6 +182,28 @@ impl LocalShards {
     pub(super) fn survey_partitions(&self, table: &OpenTable, op: &SurveyOp) -> Result<Option<Types>> {
         self.in_partitions(table, op.mode, op.snapshot.as_ref(), |view, table| view.survey(table, op))
             .unwrap_or(Ok(None))
+    }
+
+    /// See [`Shards::index_skipped`]. `None` if the rows of the table are in the local trees.
+    pub(super) fn skipped_in_partitions(
+        &self,
+        table: &OpenTable,
+        index: IndexId,
+    ) -> Option<Result<Option<u64>>> {
+        let state = table.state();
+        let rollup = state.index(index).ok().filter(|index| index.rollup.is_some());
+        self.in_partitions(table, ReadMode::Single, None, |view, table| {
+            let Some(rollup) = rollup else { return view.index_skipped(table, index) };
+
+            // The documents and the entries must be of one moment.
+            let snapshots = || Ok(self.context.snapshot());
+            let moment = self
+                .partitions()?
+                .moment(Some(&[table.id]), ViewKind::Snapshot, &snapshots)?
+                .ok_or(TableError::Moved)?;
+            let documents = moment.count(table, &ReadOp::all(table.id))?;
+            super::rollup::skipped(moment.root().as_ref(), rollup.tree, documents).map(Some)
+        })
     }
 
     pub(super) fn reported_sizes(&self, table: &OpenTable) -> Option<TableSizes> {

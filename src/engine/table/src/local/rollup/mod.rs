@@ -21,12 +21,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::RwLock;
 use photondb_base::platform::Instant;
-use photondb_base::{IndexId, TableId};
+use photondb_base::{IndexId, TableId, TreeId};
 use photondb_datum::key;
 use photondb_storage::{Batch, Cursor, Direction, Durability, KeyRange, Snapshot};
 
 use self::documents::WindowDocuments;
-use self::index::{CHANGED, DOCUMENT, EXPIRED, PROGRESS, TOTAL, key_of, time_of, window_of};
+use self::index::{
+    CHANGED, DOCUMENT, EXPIRED, PROGRESS, SKIPPED, TOTAL, count_in, key_of, time_of, window_of,
+};
 use self::summary::Summary;
 use self::touched::{merges, put_entry};
 use super::entry::{FoundEntry, payload_of};
@@ -134,6 +136,13 @@ impl Materializer {
         }
         Ok(())
     }
+}
+
+/// What [`RollupIndex`] reports as skipped, for a table with so many documents in other trees.
+pub(crate) fn skipped(root: &dyn Snapshot, tree: TreeId, documents: u64) -> Result<u64, TableError> {
+    let counted = root.count(tree, &KeyRange::prefix(vec![DOCUMENT]))?;
+    let expired = root.get(tree, &[SKIPPED])?.map_or(0, |stored| count_in(&payload_of(&stored)));
+    Ok(documents.saturating_sub(counted) + expired)
 }
 
 /// The work that a rollup had to do at some time.

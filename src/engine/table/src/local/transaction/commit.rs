@@ -125,6 +125,9 @@ impl Transaction {
                 changes.iter().map(|it| (it.state.as_ref(), it.effects.as_slice())).collect();
             self.shards.tables.recorder.record(&recorded, metadata.get_or_insert_with(empty_addition))?;
         }
+        for changes in changes.iter().filter(|changes| changes.state.has_indexes_in_root()) {
+            changes.add_root_part(metadata.get_or_insert_with(empty_addition), self.shards.engine())?;
+        }
         let durability = if is_hard { Durability::Hard } else { Durability::Soft };
         let stored = match self.partitions.used() {
             None => {
@@ -310,6 +313,17 @@ fn only_updates_file_records(changes: &[TableChanges]) -> bool {
 impl TableChanges {
     fn are_in_order(&self) -> bool {
         self.state.indexes.is_empty() && self.effects.is_sorted_by(|left, right| left.key < right.key)
+    }
+
+    /// Adds the notes for the views and the entries for the rollups of a partitioned table to the root's part of a joint commit.
+    fn add_root_part(&self, batch: &mut Batch, engine: &dyn Engine) -> Result<(), TableError> {
+        let (mut scratch, mut touched) = (Scratch::default(), Touched::default());
+        for effect in &self.effects {
+            effect.prepare(&self.state, &mut scratch).map_err(TableError::IndexQuery)?;
+            effect.apply_in_root(&self.state, batch, &scratch, &mut touched);
+        }
+        let number = self.table.window_changes.fetch_add(1, Ordering::Relaxed);
+        touched.put(batch, &engine.snapshot(), (engine.applied(), number))
     }
 
     /// Adds documents, index entries and the notes for views and rollups to a batch, and the new unique values to `claims`.

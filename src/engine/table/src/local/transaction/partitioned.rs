@@ -488,6 +488,15 @@ impl Transaction {
         }
         view.end_holds();
         for changes in partitioned {
+            if changes.state.has_indexes_in_root() {
+                changes
+                    .table
+                    .origin
+                    .as_ref()
+                    .unwrap_or(&changes.table)
+                    .has_changed_windows
+                    .store(true, Ordering::Release);
+            }
             changes.table.rows_written.fetch_add(changes.effects.len() as u64, Ordering::Relaxed);
         }
         Ok(Some(Acknowledgement::of(self.engine().applied(), Durability::Hard)))

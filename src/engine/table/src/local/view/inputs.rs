@@ -1,11 +1,14 @@
-//! The tables that a view reads, in one snapshot.
+//! The tables that a view reads, in one snapshot of the root and of their groups.
 
+use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_datum::{Datum, Text, packed};
-use photondb_storage::{Engine, Snapshot};
+use photondb_storage::stub::first_keys;
+use photondb_storage::{Direction, Engine, KeyRange, Snapshot};
 
+use super::in_groups::GroupDocuments;
 use super::state::dependents;
 use crate::error::TableError;
 use crate::function::Flow;
@@ -15,6 +18,7 @@ use crate::local::table::{OpenIndex, OpenTable, TableState};
 use crate::local::{key_lookup, keys};
 use crate::read::{KeysOp, ReadMode};
 use crate::view::{Contribution, ViewError, ViewInput, ViewLayout, ViewProgram, ViewTables};
+use crate::{Partitions, ViewKind};
 
 /// The inputs of a view.
 pub(super) struct Inputs {
@@ -31,6 +35,8 @@ struct Input {
     /// `None` for the primary key.
     indexes: Vec<Option<Arc<OpenIndex>>>,
     documents: Documents,
+    /// Takes the place of `documents` if the table is partitioned.
+    in_groups: Option<GroupDocuments>,
 }
 
 /// The result for a document of the source.
@@ -57,7 +63,7 @@ impl Input {
             state.readable_index(index.id).cloned().map(Some)
         };
         let indexes = layout.indexes.iter().map(index).collect::<Result<_, _>>()?;
-        Ok(Self { documents: Documents::new(state.layout.tree), state, indexes })
+        Ok(Self { documents: Documents::new(state.layout.tree), in_groups: None, state, indexes })
     }
 }
 
@@ -65,13 +71,54 @@ impl Inputs {
     /// Takes a snapshot of the tables of a view.
     pub(super) fn new(
         engine: &dyn Engine,
+        partitions: Option<&dyn Partitions>,
         layout: &ViewLayout,
         tables: &[Arc<OpenTable>],
     ) -> Result<Self, TableError> {
-        let tables = layout.inputs.iter().zip(tables).map(|(input, table)| Input::new(input, table));
-        let tables = tables.collect::<Result<_, _>>()?;
+        let inputs = layout.inputs.iter().zip(tables).map(|(input, table)| Input::new(input, table));
+        let mut inputs: Vec<_> = inputs.collect::<Result<_, _>>()?;
+
         // Taken last, so that it contains complete indexes, and notes exist for all later changes.
-        Ok(Self { snapshot: engine.snapshot(), tables, lookups: Vec::new(), found_bytes: 0 })
+        let partitioned: Vec<_> =
+            inputs.iter().filter_map(|input| Some(input.state.partitioned()?.id)).collect();
+        let moment = match partitions {
+            Some(partitions) if !partitioned.is_empty() => {
+                partitions.moment(Some(&partitioned), ViewKind::Snapshot, &|| Ok(engine.snapshot()))?
+            }
+            _ => None,
+        };
+        let snapshot = moment.as_ref().map_or_else(|| engine.snapshot(), |moment| moment.root());
+
+        for (input, table) in inputs.iter_mut().zip(tables) {
+            match (input.state.partitioned(), &moment) {
+                (Some(table), Some(moment)) => {
+                    input.in_groups = Some(GroupDocuments::new(Arc::clone(moment), table))
+                }
+                // A table that has left the root since would look empty.
+                (None, _) if table.has_rows_in(snapshot.as_ref())? => {}
+                _ => return Err(TableError::Moved),
+            }
+        }
+        Ok(Self { snapshot, tables: inputs, lookups: Vec::new(), found_bytes: 0 })
+    }
+
+    /// Up to `count` keys of the source that follow a key.
+    pub(super) fn source_keys(&self, after: Bytes, count: usize) -> Result<Vec<Bytes>, TableError> {
+        let Input { state, in_groups, .. } = &self.tables[0];
+        if let Some(in_groups) = in_groups {
+            return in_groups.keys_after(&after, count)?.iter().map(|key| Ok(state.key(key)?)).collect();
+        }
+        let range = KeyRange::new(Bound::Excluded(after), Bound::Unbounded);
+        Ok(first_keys(self.snapshot.as_ref(), state.layout.tree, range, Direction::Forward, count)?)
+    }
+
+    /// The number of documents in the source.
+    pub(super) fn source_rows(&self) -> Result<u64, TableError> {
+        let Input { state, in_groups, .. } = &self.tables[0];
+        match in_groups {
+            Some(in_groups) => in_groups.count(),
+            None => Ok(self.snapshot.count(state.layout.tree, &KeyRange::all())?),
+        }
     }
 
     /// Applies the query to a document of the source, which may be missing. Those in `next` will be needed soon.
@@ -115,6 +162,9 @@ impl Inputs {
     }
 
     fn document(&mut self, input: usize, key: &[u8], next: &[Bytes]) -> Result<Option<Datum>, TableError> {
+        if let Some(in_groups) = &mut self.tables[input].in_groups {
+            return in_groups.get(key, next);
+        }
         let upcoming = |count| Ok(first(next.iter(), count));
         let found = self.tables[input].documents.get(&self.snapshot, key, &upcoming)?;
         Ok(found.map(packed::decode).transpose()?)
@@ -123,16 +173,23 @@ impl Inputs {
     /// The documents with a value in an index. Ends early if there are too many.
     fn by_index(&mut self, input: usize, position: usize, key: &Datum) -> Result<Vec<Datum>, TableError> {
         self.lookups.push(dependents(input, Some(position), &keys::secondary_bound(key)?.bytes).into());
-        let Input { state, indexes, .. } = &self.tables[input];
+        let Input { state, indexes, in_groups, .. } = &self.tables[input];
         let index = indexes[position].as_ref().map(|index| index.id);
-        let op = KeysOp { table: state.layout.id, index, keys: vec![key.clone()], mode: ReadMode::Single };
         let (mut documents, mut bytes) = (Vec::new(), self.found_bytes);
-        key_lookup::look_up(state, &op, &self.snapshot, &mut |_, document| {
+        let mut visit = |document: Datum| {
             bytes += document.packed_bytes();
             documents.push(document);
             let is_full = documents.len() > VIEW_ROWS_PER_DOCUMENT_MAX || bytes > DOCUMENT_BYTES_MAX;
             if is_full { Flow::Stop } else { Flow::Continue }
-        })?;
+        };
+
+        if let Some((in_groups, index)) = in_groups.as_ref().zip(index) {
+            in_groups.look_up(index, key, visit)?;
+        } else {
+            let op =
+                KeysOp { table: state.layout.id, index, keys: vec![key.clone()], mode: ReadMode::Single };
+            key_lookup::look_up(state, &op, &self.snapshot, &mut |_, document| visit(document))?;
+        }
         Ok(documents)
     }
 }

@@ -7,7 +7,10 @@
 //!
 //! The table itself changes only when no note of the snapshot is left, and then in one batch ([`publish`]). It therefore
 //! shows a state that its inputs have had.
+//!
+//! The notes of a partitioned input are in the root, too. They are stored with the decision of each of its commits.
 
+mod in_groups;
 mod inputs;
 mod order;
 mod publish;
@@ -23,7 +26,7 @@ use parking_lot::Mutex;
 use photondb_base::platform::Instant;
 use photondb_base::{LogPosition, TreeId};
 use photondb_datum::{Datum, Text};
-use photondb_storage::{Batch, Direction, Engine, KeyRange};
+use photondb_storage::{Batch, Direction, Engine, KeyRange, Snapshot};
 
 use self::inputs::Inputs;
 use self::order::row_key;
@@ -114,11 +117,13 @@ impl Update<'_> {
     /// Makes the view include all earlier writes. Returns `false` if it is new, and still being filled at `deadline`.
     pub(crate) fn run(&self, deadline: Instant) -> Result<bool, TableError> {
         loop {
-            let mut inputs = Inputs::new(self.engine, &self.view.layout, self.inputs)?;
-            match Progress::read(inputs.snapshot.as_ref(), self.index.tree)? {
+            // Only this update changes the progress, and looking at the root alone spares idle groups a snapshot.
+            let root = self.engine.snapshot();
+            match Progress::read(root.as_ref(), self.index.tree)? {
                 Progress::Clearing(after) => self.clear(after)?,
-                Progress::Filling(after) => self.fill(&mut inputs, after)?,
-                progress => return self.catch_up(&mut inputs, &progress).map(|()| true),
+                Progress::Filling(after) => self.fill(after)?,
+                Progress::Ready if !self.has_work(root.as_ref())? => return Ok(true),
+                Progress::Ready | Progress::Publishing => return self.catch_up().map(|()| true),
             }
             if Instant::now() >= deadline {
                 return Ok(false);
@@ -126,26 +131,35 @@ impl Update<'_> {
         }
     }
 
-    fn catch_up(&self, inputs: &mut Inputs, progress: &Progress) -> Result<(), TableError> {
+    fn snapshot_inputs(&self) -> Result<Inputs, TableError> {
+        let partitions = self.worker.builder.partitions.get().map(Arc::as_ref);
+        Inputs::new(self.engine, partitions, &self.view.layout, self.inputs)
+    }
+
+    fn has_work(&self, root: &dyn Snapshot) -> Result<bool, TableError> {
         let notes = self.view.layout.inputs.iter().map(|input| (input.notes, KeyRange::all()));
-        let mut has_work = *progress != Progress::Ready;
         for (tree, range) in notes.chain([(self.index.tree, KeyRange::prefix(vec![PENDING]))]) {
-            has_work =
-                has_work || inputs.snapshot.range(tree, range, Direction::Forward).next_key()?.is_some();
+            if root.range(tree, range, Direction::Forward).next_key()?.is_some() {
+                return Ok(true);
+            }
         }
-        if has_work {
-            let mut refresh = Refresh::new(self, inputs);
-            refresh.follow_notes()?;
-            refresh.commit()?;
-            drop(refresh);
-            while !Publisher::new(self, inputs).run()? {}
-        }
+        Ok(false)
+    }
+
+    fn catch_up(&self) -> Result<(), TableError> {
+        let inputs = &mut self.snapshot_inputs()?;
+        let mut refresh = Refresh::new(self, inputs);
+        refresh.follow_notes()?;
+        refresh.commit()?;
+        drop(refresh);
+        while !Publisher::new(self, inputs).run()? {}
         Ok(())
     }
 
     /// Marks some rows that the table already has. They are deleted unless the query returns them, too.
     fn clear(&self, after: Bytes) -> Result<(), TableError> {
-        let rows = self.next_keys(self.table, after)?;
+        let range = KeyRange::new(Bound::Excluded(after), Bound::Unbounded);
+        let rows = first_keys(self.engine, self.table.state().layout.tree, range, VIEW_FILL_ROWS_MAX)?;
         let single = self.program.has_single_group().then(|| row_key(&single_group()));
         let mut batch = Batch::new();
         rows.iter()
@@ -157,14 +171,16 @@ impl Update<'_> {
     }
 
     /// Evaluates some more documents of the source. Those that change afterwards have notes.
-    fn fill(&self, inputs: &mut Inputs, after: Bytes) -> Result<(), TableError> {
-        let source = &self.inputs[0];
-        let keys = self.next_keys(source, after)?;
-        let tree = source.state().layout.tree;
-        let end = keys.last().cloned().map_or(Bound::Unbounded, Bound::Included);
-        let count = |range| inputs.snapshot.count(tree, &range);
-        self.index.rows_processed.store(count(KeyRange::new(Bound::Unbounded, end))?, Ordering::Relaxed);
-        self.index.rows_total.store(count(KeyRange::all())?, Ordering::Relaxed);
+    fn fill(&self, after: Bytes) -> Result<(), TableError> {
+        if after.is_empty() {
+            self.fence_inputs()?;
+            self.index.rows_processed.store(0, Ordering::Relaxed);
+        }
+
+        let inputs = &mut self.snapshot_inputs()?;
+        let keys = inputs.source_keys(after, VIEW_FILL_ROWS_MAX)?;
+        self.index.rows_processed.fetch_add(keys.len() as u64, Ordering::Relaxed);
+        self.index.rows_total.store(inputs.source_rows()?, Ordering::Relaxed);
         let mut refresh = Refresh::new(self, inputs);
         for (position, key) in keys.iter().enumerate() {
             refresh.document(key, &keys[position..])?;
@@ -174,9 +190,18 @@ impl Update<'_> {
         refresh.commit()
     }
 
-    fn next_keys(&self, table: &OpenTable, after: Bytes) -> Result<Vec<Bytes>, TableError> {
-        let range = KeyRange::new(Bound::Excluded(after), Bound::Unbounded);
-        first_keys(self.engine, table.state().layout.tree, range, VIEW_FILL_ROWS_MAX)
+    /// Until their groups have followed the catalog, partitioned inputs accept writes that leave no notes.
+    fn fence_inputs(&self) -> Result<(), TableError> {
+        let Some(partitions) = self.worker.builder.partitions.get() else { return Ok(()) };
+        for (layout, input) in self.view.layout.inputs.iter().zip(self.inputs) {
+            let state = input.state();
+            let notes = ViewLayout::index_id(layout.notes);
+            state.index(notes).map_err(|_| TableError::IndexNotReady(notes))?;
+            if let Some(table) = state.partitioned() {
+                drop(partitions.fence(&table)?);
+            }
+        }
+        Ok(())
     }
 
     /// A row with its primary key, in the stored form. `None` if it cannot be stored.

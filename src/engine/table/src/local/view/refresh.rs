@@ -10,6 +10,7 @@ use photondb_datum::{Datum, packed};
 use photondb_storage::{Batch, Direction, KeyRange, Snapshot};
 use rustc_hash::FxHashSet;
 
+use super::in_groups::FETCHED_KEYS_MAX;
 use super::inputs::{Evaluation, Inputs};
 use super::order::{rank, row_key};
 use super::state::{PENDING, Record, RecordedValue, Totals, key_of, put, ranked, skipped_document};
@@ -47,19 +48,30 @@ impl<'a> Refresh<'a> {
         for (input, layout) in self.update.view.layout.inputs.iter().enumerate() {
             let mut notes = snapshot.range(layout.notes, KeyRange::all(), Direction::Forward);
             let mut followed = FxHashSet::default();
-            while let Some(note) = notes.next_key()? {
-                let key = Bytes::copy_from_slice(note.get(NOTE_PREFIX_BYTES..).ok_or_else(malformed)?);
-                if input == 0 {
-                    self.document(&key, &[])?;
+            loop {
+                let chunk = std::iter::from_fn(|| notes.next_key().transpose()).take(FETCHED_KEYS_MAX);
+                let chunk: Vec<Bytes> = chunk.collect::<Result<_, _>>()?;
+                if chunk.is_empty() {
+                    break;
                 }
-                if has_lookups && followed.insert(key.clone()) {
-                    self.dependents(input, &key)?;
+
+                let key_in = |note: &Bytes| {
+                    note.get(NOTE_PREFIX_BYTES..).map(Bytes::copy_from_slice).ok_or_else(malformed)
+                };
+                let keys: Vec<Bytes> = chunk.iter().map(key_in).collect::<Result<_, _>>()?;
+                for (position, (note, key)) in chunk.into_iter().zip(&keys).enumerate() {
+                    if input == 0 {
+                        self.document(key, &keys[position..])?;
+                    }
+                    if has_lookups && followed.insert(key.clone()) {
+                        self.dependents(input, key)?;
+                    }
+                    if followed.len() >= VIEW_SEEN_KEYS_MAX {
+                        followed.clear();
+                    }
+                    self.batch.delete(layout.notes, note);
+                    self.commit_if_full()?;
                 }
-                if followed.len() >= VIEW_SEEN_KEYS_MAX {
-                    followed.clear();
-                }
-                self.batch.delete(layout.notes, note);
-                self.commit_if_full()?;
             }
         }
         Ok(())

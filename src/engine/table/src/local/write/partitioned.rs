@@ -34,14 +34,23 @@ type Result<T> = std::result::Result<T, TableError>;
 type Part = (Vec<usize>, Result<PartSummary>);
 
 impl TableState {
-    /// Whether a write may use other groups, or the identities and the change logs of the root.
+    /// Whether a write may use other groups, or the identities, change logs, views and rollups of the root.
     pub(crate) fn needs_root_leader(&self, op: &WriteOp) -> bool {
         self.layout.partitions.is_none()
             || op.rules.as_ref().is_some_and(|rules| rules.quota().is_some())
             || self.reaches_beyond_group(&op.kind, |_| true)
     }
 
+    /// Whether it is partitioned, and its commits leave notes or entries in the root.
+    pub(crate) fn has_indexes_in_root(&self) -> bool {
+        self.layout.partitions.is_some() && self.indexes.iter().any(|index| index.stays_in_root())
+    }
+
     fn reaches_beyond_group(&self, kind: &WriteKind, lacks: impl Fn(&Column) -> bool) -> bool {
+        if self.has_indexes_in_root() {
+            return true;
+        }
+
         // The root has the change log, so that it has one order, and stays where it is when the table moves.
         let is_deletion = matches!(kind, WriteKind::Replace { verb: Verb::Delete, .. });
         if self.layout.change_log.is_some() || !is_deletion && self.rival_scope() == RivalScope::AllGroups {
@@ -248,7 +257,10 @@ impl Writer<'_> {
         // The revision has no other effect on new rows, and the group checks the version of the table.
         let is_plain_insert = matches!(self.op.kind, WriteKind::Insert { conflict: Conflict::Error, .. })
             && self.op.revision == revision;
+
+        // A transaction with definitions has fenced its tables, and only its commits pass that.
         if self.reshapes.is_some()
+            || self.shards.is_some_and(|shards| shards.branch.is_some())
             || self.op.rules.is_some()
             || self.op.revision.is_some() && !is_plain_insert
             || state.reaches_beyond_group(&self.op.kind, |column| column.name != state.layout.primary_key)

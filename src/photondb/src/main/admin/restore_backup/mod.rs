@@ -59,28 +59,35 @@ pub fn applies(path: &Path, arguments: &RestoreBackupArguments) -> bool {
     has_moment || arguments.timeline.is_some() || is_url(path) || path.is_dir() || BackupSet::is_set(path)
 }
 
-/// Restores a data directory and prints the result.
-pub fn restore(
-    directory: &Path,
+/// Opens the backups, and finds the state that the arguments name.
+pub fn choose(
+    source: &Path,
     arguments: &RestoreBackupArguments,
     session: &SessionArguments,
-    is_quiet: bool,
-    output: OutputArguments,
-) -> Result<(), CommandError> {
-    let Some(data) = session.data_dir.as_deref() else {
-        let text = "backups are restored into a new data directory: set it with --data-dir DIR; exports and extracted dumps are imported with `photondb import -d`";
-        return Err(CommandError::Usage(text.to_owned()));
-    };
+) -> Result<(BackupSet, Moment), CommandError> {
     let mut moment = match (arguments.to, arguments.to_position) {
         (Some(time_ms), _) => Moment::Time(time_ms),
         (None, Some(position)) => Moment::Position(position),
         (None, None) => Moment::Latest,
     };
-    let keys = session.keys.get();
-    let mut set = open_set(directory, moment, arguments, session)?.with_keys(keys);
+    let set = open_set(source, moment, arguments, session)?.with_keys(session.keys.get());
     if let Some(name) = &arguments.to_point {
         moment = Moment::Position(points::position_of(&set, name)?);
     }
+    Ok((set, moment))
+}
+
+/// Restores a data directory and prints the result.
+pub fn restore(
+    directory: &Path,
+    data: &Path,
+    arguments: &RestoreBackupArguments,
+    session: &SessionArguments,
+    is_quiet: bool,
+    output: OutputArguments,
+) -> Result<(), CommandError> {
+    let keys = session.keys.get();
+    let (mut set, moment) = choose(directory, arguments, session)?;
 
     let bytes = set.plan(moment)?.files.iter().map(|file| file.bytes).sum();
     photondb_server::backups::check_single_database(&set, moment)?;
@@ -132,7 +139,7 @@ pub fn restore(
 }
 
 /// Fails if an increment of an earlier release has left a table in partitions, whose rows it does not contain.
-fn check_has_partitions(data: &Path, keys: Option<&KeyRing>) -> Result<(), CommandError> {
+pub fn check_has_partitions(data: &Path, keys: Option<&KeyRing>) -> Result<(), CommandError> {
     let lacking =
         tables_in_partitions(data, keys).map_err(|error| CommandError::Refused(error.to_string()))?;
     if lacking.is_empty() {
@@ -206,7 +213,7 @@ fn with_advice(error: BackupError, set: &BackupSet) -> CommandError {
 }
 
 /// Warns if the backups contain other states that the user may have expected.
-fn print_alternatives(set: &BackupSet, histories: &[History], plan: &RestorePlan) {
+pub fn print_alternatives(set: &BackupSet, histories: &[History], plan: &RestorePlan) {
     for file in set.unreadable() {
         eprintln!("photondb: not used: {}", file.error);
     }

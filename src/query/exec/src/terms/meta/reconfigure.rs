@@ -180,7 +180,9 @@ pub(crate) fn rebalance(call: &Invocation<'_>) -> Result<Value> {
             for other in &moving {
                 query.check_permission(Permission::Config, Scope::Table(other.database, other.id))?;
             }
-            !moving.is_empty()
+
+            // A cluster that balances by itself has done that already. Scripts for RethinkDB expect the table to be counted.
+            !moving.is_empty() || before.automatic_sharding().is_some()
         } else {
             // Nothing has to move. RethinkDB counts a table if it has a document for each shard.
             query.services.tables.rows_to_place(table.id)? >= table.shards.len() as u64
