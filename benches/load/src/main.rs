@@ -86,32 +86,29 @@ struct Arguments {
     /// default. PHOTONDB_BIN is the program; otherwise it is built
     #[arg(long)]
     cluster: bool,
-    /// Start two clusters of three, and run each workload on a table with one shard and on one with eight
-    #[arg(long, conflicts_with = "cluster")]
-    shards: bool,
     /// Start clusters of three, six and nine, and measure what their busiest server needs to insert --documents rows, singly and
     /// in hundreds. The larger ones have a partition and --connections for each server
-    #[arg(long, conflicts_with_all = ["cluster", "shards", "json"])]
+    #[arg(long, conflicts_with_all = ["cluster", "json"])]
     growth: bool,
     /// Start a cluster of three with so many replicated tables, and measure the processor time of each idle server
-    #[arg(long, value_name = "TABLES", conflicts_with_all = ["cluster", "shards", "floor"])]
+    #[arg(long, value_name = "TABLES", conflicts_with_all = ["cluster", "floor"])]
     idle: Option<u32>,
     /// Start a server and a cluster of three, and measure transfers, and updates under a live aggregate and a view
-    #[arg(long, conflicts_with_all = ["cluster", "shards", "floor", "idle"], group = "beside_postgres")]
+    #[arg(long, conflicts_with_all = ["cluster", "floor", "idle"], group = "beside_postgres")]
     transactions: bool,
     /// Start servers, and measure reads under row rules, and tokens
-    #[arg(long, conflicts_with_all = ["cluster", "shards", "floor", "idle"], group = "beside_postgres")]
+    #[arg(long, conflicts_with_all = ["cluster", "floor", "idle"], group = "beside_postgres")]
     rules: bool,
     /// Start servers, and measure writes under the changefeeds of many users, and under a reader that pauses
-    #[arg(long, conflicts_with_all = ["cluster", "shards", "floor", "idle", "beside_postgres", "beside_redis"])]
+    #[arg(long, conflicts_with_all = ["cluster", "floor", "idle", "beside_postgres", "beside_redis"])]
     changefeeds: bool,
     /// Start servers, and measure the ports for Redis and FluxionDB clients with 50 connections. --run selects among get,
     /// pipeline, set, incr, script, publish, cluster, ins and qry; --documents is the number of keys
-    #[arg(long, conflicts_with_all = ["cluster", "shards", "floor", "idle", "beside_postgres", "json"], group = "beside_redis")]
+    #[arg(long, conflicts_with_all = ["cluster", "floor", "idle", "beside_postgres", "json"], group = "beside_redis")]
     keys: bool,
     /// Start servers, and measure the port for Firebase clients. --run selects among set, rule, push, listeners and window;
     /// the long list has ten times --documents children
-    #[arg(long, conflicts_with_all = ["cluster", "shards", "floor", "idle", "beside_postgres", "json"], group = "beside_redis")]
+    #[arg(long, conflicts_with_all = ["cluster", "floor", "idle", "beside_postgres", "json"], group = "beside_redis")]
     tree: bool,
     /// Compare these with Redis: the program, which is started with `appendfsync always` in a temporary folder
     #[arg(long, value_name = "PATH", requires = "beside_redis")]
@@ -215,14 +212,6 @@ fn measure(arguments: &Arguments) -> Result<(), LoadError> {
     if arguments.cluster {
         let tasks = chosen(&cluster::WORKLOADS)?;
         cluster::compare(&plan, |place, plan, loads| work_at(place, plan, loads, &tasks))?;
-    } else if arguments.shards {
-        let tasks = chosen(&cluster::SHARD_WORKLOADS)?;
-        cluster::compare_shards(&plan, |cases, loads| {
-            // Each workload runs on both clusters in turn, so that the machine changes little in between.
-            let turns: Vec<&[Task]> = if loads { vec![&[]] } else { tasks.chunks(1).collect() };
-            let mut turns = turns.into_iter().flat_map(|tasks| cases.iter().map(move |case| (case, tasks)));
-            turns.try_for_each(|((name, plan), tasks)| work_at(name, plan, loads, tasks))
-        })?;
     } else {
         work(&plan, &shared, arguments.load, &tasks(&arguments.run)?, &mut print)?;
     }

@@ -3,7 +3,10 @@ import { describeRedundancy, type Member, type Sharding } from "./redundancy";
 
 const cluster = (...states: Member["state"][]): Member[] =>
   states.map((state, index) => ({ id: `${index}`, name: `server${index}`, address: "", state, behind: null, round_trip_sec: null, shards: null }));
-const replicas = (ready_min: number | null): Sharding => ({ ready_min, unavailable: false });
+const replicas = (ready_min: number | null): Sharding => {
+  const spare_min = ready_min === null ? null : Math.floor((ready_min - 1) / 2);
+  return { ready_min, spare_min, unavailable: false };
+};
 const text = (members: Member[], sharding: Sharding | null): string => describeRedundancy(members, sharding).text;
 
 const UNSHARDED = replicas(null);
@@ -26,8 +29,9 @@ test("fewer than three servers survive no failure", () => {
 });
 
 test("both the replicas and the majority limit the number of failures", () => {
-  expect(text(FIVE, replicas(2))).toBe("Every table has at least 2 current copies. The cluster survives the failure of 1 server.");
-  expect(text(FIVE, replicas(4))).toBe("Every table has at least 4 current copies. The cluster survives the failure of 2 servers.");
+  expect(text(FIVE, replicas(2))).toBe("Every table has at least 2 current copies. Tables with one shard survive the failure of 2 servers.");
+  expect(text(FIVE, replicas(3))).toBe("Every table has at least 3 current copies. The cluster survives the failure of 1 server.");
+  expect(text(FIVE, replicas(5))).toBe(text(FIVE, UNSHARDED));
   expect(text(THREE, replicas(3))).toBe(text(THREE, UNSHARDED));
 });
 
@@ -39,8 +43,8 @@ test("a shard with fewer than two ready replicas survives no failure", () => {
 });
 
 test("unavailable shards are reported first", () => {
-  expect(text(DEGRADED, { ready_min: 0, unavailable: true })).toMatch(/^Some shards are unavailable/);
-  expect(text(FIVE, { ready_min: 2, unavailable: true })).not.toContain("The cluster survives");
+  expect(text(DEGRADED, { ...replicas(0), unavailable: true })).toMatch(/^Some shards are unavailable/);
+  expect(text(FIVE, { ...replicas(3), unavailable: true })).not.toContain("The cluster survives");
 });
 
 test("without permission, nothing is claimed about sharded tables", () => {

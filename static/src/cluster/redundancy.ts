@@ -19,6 +19,8 @@ export interface Member {
 export interface Sharding {
   /** The smallest number of ready replicas of any shard; null if no table has several shards. */
   ready_min: number | null;
+  /** The smallest number of replicas that any shard can lose, and still have a majority. */
+  spare_min: number | null;
   /** Whether only unreachable servers have some of the documents. */
   unavailable: boolean;
 }
@@ -37,16 +39,18 @@ export const NO_LEADER = "The cluster has no leader, so it refuses writes and up
 /** Returns a query that reduces rows of `table_status` to a `Sharding`, so that the response does not grow with the number of tables. */
 export function shardingQuery(statuses: Query): Query {
   return reql`${statuses}
-    .filter(table => table("shards").count().gt(1))
+    .filter(table => table("shards").count().gt(1).and(table.hasFields("whole_copy").not()))
     .map(table => ({
       ready_min: table("shards").map(shard => shard("replicas")("state").count("ready")).min(),
+      spare_min: table("shards").map(shard => shard("replicas")("state").count("ready").sub(shard("replicas").count().div(2).floor(), 1)).min(),
       unavailable: table("status")("ready_for_outdated_reads").not()
     }))
     .reduce((left, right) => ({
       ready_min: r.expr([left("ready_min"), right("ready_min")]).min(),
+      spare_min: r.expr([left("spare_min"), right("spare_min")]).min(),
       unavailable: left("unavailable").or(right("unavailable"))
     }))
-    .default({ready_min: null, unavailable: false})`;
+    .default({ready_min: null, spare_min: null, unavailable: false})`;
 }
 
 export const lacksLeader = (members: readonly Member[]): boolean => !members.some(({ state }) => state === "leader");
@@ -80,7 +84,7 @@ export function describeRedundancy(members: readonly Member[], sharding: Shardin
 /** Returns the number of replicas that every shard is known to be able to lose. */
 function spareReplicas(sharding: Sharding | null): number {
   if (sharding === null || sharding.unavailable) return 0;
-  return (sharding.ready_min ?? Infinity) - 1;
+  return sharding.spare_min ?? Infinity;
 }
 
 function describeCopies(copies: number, sharding: Sharding | null, table: string): string {

@@ -27,6 +27,11 @@
   let { partition, shards, replicas } = $state(initial);
   const changed = $derived(partition !== initial.partition || shards !== initial.shards || replicas !== initial.replicas);
 
+  /** Several shards only divide a table that is partitioned. */
+  function implyPartition(event: Event & { currentTarget: HTMLInputElement }): void {
+    if (event.currentTarget.valueAsNumber > 1) partition ??= "key";
+  }
+
   async function apply(): Promise<void> {
     await write(reql`${tableQuery(place.database, place.table)}.reconfigure(${{ partition, shards, replicas }})`);
     onchange();
@@ -45,8 +50,8 @@
   </label>
   <label class="field">
     <span>Shards</span>
-    <input class="input" type="number" min="1" required bind:value={shards} />
-    {#if partition === null}<small>With one shard, every server stores all documents.</small>{/if}
+    <input class="input" type="number" min="1" required bind:value={shards} oninput={implyPartition} />
+    {#if partition === null}<small>Without partitions, every server stores all documents.</small>{/if}
   </label>
   <label class="field">
     <span>Replicas</span>

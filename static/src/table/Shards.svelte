@@ -36,8 +36,9 @@
     <Groups groups={layout.groups} />
   {:else if layout?.shards.length === 1 && partition === null}
     <p class="soft">This table has one shard, so every server stores all of its documents.</p>
+  {:else if layout?.wholeCopy}
+    <p class="soft">{layout.wholeCopy}</p>
   {:else if layout}
-    {#if partition === null}<p class="soft">Each shard is a range of primary keys. Its documents are stored on the servers of its replicas.</p>{/if}
     {#if !layout.available}<p class="notice" role="alert">No reachable server has the documents of some shards. Queries that need them fail.</p>{/if}
     <div class="card">
       <table class="table" aria-label="Shards">

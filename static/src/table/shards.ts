@@ -14,6 +14,7 @@ interface TableStatus {
   id: string;
   shards: ShardStatus[];
   raft_leader: string | null;
+  whole_copy?: string;
   status: { ready_for_outdated_reads: boolean; ready_for_reads: boolean };
 }
 
@@ -46,6 +47,8 @@ export interface Layout extends Partitions {
   estimates: number[] | null;
   /** Whether the reachable servers have all documents. */
   available: boolean;
+  /** Why every server stores all documents, although there are several shards. */
+  wholeCopy: string | null;
 }
 
 /** System tables with a row for each server. `replication` is preferred, because it includes unreachable ones. */
@@ -53,12 +56,12 @@ const SERVER_TABLES = ["replication", "server_config", "server_status"];
 
 export async function fetchLayout(place: TableName): Promise<Layout> {
   const table = tableQuery(place.database, place.table);
-  const { id, shards, raft_leader, status } = await run<TableStatus>(reql`${table}.status()`);
+  const { id, shards, raft_leader, status, whole_copy } = await run<TableStatus>(reql`${table}.status()`);
   const partitions = await fetchPartitions(place, id, raft_leader !== null);
   // A separate query, because `info` waits for a leader, while `status` works without one.
   const countable = raft_leader !== null && status.ready_for_reads && partitions.groups.length === 0 && session.may("read", place);
   const estimates = countable ? await run<number[]>(reql`${table}.info()("doc_count_estimates")`) : null;
-  return { ...partitions, shards, estimates, available: status.ready_for_outdated_reads };
+  return { ...partitions, shards, estimates, available: status.ready_for_outdated_reads, wholeCopy: whole_copy ?? null };
 }
 
 async function fetchPartitions(place: TableName, id: string, hasLeader: boolean): Promise<Partitions> {

@@ -14,8 +14,7 @@ from harness.waiting import await_value, in_background
 
 TABLES: dict[str, dict[str, object]] = {
     "plain": {},
-    # Ranges of keys. The operator's automatic sharding would make partitions, whose two replicas survive no failure.
-    "sharded": {"shards": 4, "replicas": 2, "partition": None},
+    "sharded": {"shards": 4, "replicas": 2},
     "partitioned": {"shards": 2, "replicas": 3, "partition": "key"},
 }
 PLAIN = ("plain",)

@@ -103,13 +103,12 @@ fn examples(name: &str, kind: &str) -> Vec<String> {
 
 #[test]
 #[ignore = "needs a cluster"]
-fn clusters_and_shards() {
+fn clusters() {
     let mut terminal = Terminal::new();
     terminal.follow("cluster.md");
     assert_eq!(terminal.servers.len(), 4);
-    terminal.run("photondb cluster wait -d three && photondb table create ticks", "");
-    terminal.follow("../shards.md");
-    assert_eq!(terminal.query("", "r.table('ticks').config()('shards').count()"), 6);
+    terminal.run("photondb cluster wait -d three", "");
+    assert_eq!(terminal.query("", "r.db('rethinkdb').table('server_status').count()"), 3);
 }
 
 #[test]

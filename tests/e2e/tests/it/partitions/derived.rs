@@ -99,13 +99,13 @@ fn views_and_rollups_begin_under_writes() {
     let mut client = site.sql(2);
     for statement in [
         "CREATE TABLE sales (id int PRIMARY KEY, amount int) WITH (shards = 3)",
-        "CREATE MATERIALIZED VIEW revenue WITH (live = true) AS SELECT count(*) AS sales FROM sales WHERE amount > 5",
+        "CREATE MATERIALIZED VIEW revenue WITH (live = true) AS SELECT amount > 5 AS large, count(*) AS sales FROM sales GROUP BY 1",
         "INSERT INTO sales SELECT n, n FROM generate_series(1, 20) n",
         "REFRESH MATERIALIZED VIEW revenue",
     ] {
         client.batch_execute(statement).expect(statement);
     }
-    assert_eq!(client.query_one("SELECT sales FROM revenue", &[]).expect("a row").get::<_, i64>(0), 15);
+    assert_eq!(client.query_one("SELECT sales FROM revenue WHERE large", &[]).expect("a row").get::<_, i64>(0), 15);
 }
 
 #[test]
