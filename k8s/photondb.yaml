@@ -192,7 +192,7 @@ spec:
   template:
     metadata:
       labels:
-        photondb/checksum: "20ba4752e7537631dc88c8f966528d1e"
+        photondb/checksum: "dcad0da9f41f609175567e2e50e272a0"
         app.kubernetes.io/name: photondb
         app.kubernetes.io/instance: photondb
         app.kubernetes.io/version: "0.2.0"

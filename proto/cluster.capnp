@@ -5,9 +5,10 @@
 interface Peer {
   status @0 () -> (status :Status);
 
-  join @1 (member :Member, isListening :Bool, level :UInt64) -> (answer :JoinAnswer);
+  join @1 (member :Member, isListening :Bool, level :UInt64, isPlain :Bool) -> (answer :JoinAnswer);
   # Adds a server. Only the leader can do that. If the server is listening, the leader first checks
-  # that it reaches it. `level` is the same as in a greeting.
+  # that it reaches it. `level` is the same as in a greeting. An encrypted server refuses one that
+  # would store the data plain.
 
   remove @2 (name :Text) -> (leader :Text);
   # Removes a server. If this server does not lead, returns the address of the one that does.

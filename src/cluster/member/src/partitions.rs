@@ -1,5 +1,6 @@
 //! The Raft groups of partitioned tables as a part of a member, and their state for its system tables.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -146,6 +147,19 @@ impl Partitions {
             ShardState { incomplete, is_unavailable: status.leader.is_none(), leader: status.leader }
         };
         statuses.into_iter().zip(&state.placement(table)).map(shard).collect()
+    }
+
+    /// How many shards each server has completely, among those of the partitioned tables with several.
+    pub(crate) fn complete_shards(&self, state: &State) -> BTreeMap<ServerId, u64> {
+        let mut counts = BTreeMap::new();
+        for table in state.partitioned_tables().filter(|table| table.shard_count() > 1) {
+            for shard in table.for_each_shard(&self.shards(state, table)) {
+                for server in state.servers().filter(|server| !shard.incomplete.contains(&server.id)) {
+                    *counts.entry(server.id).or_default() += 1;
+                }
+            }
+        }
+        counts
     }
 
     pub(crate) fn group(&self, id: GroupId) -> GroupProgress {

@@ -463,24 +463,23 @@ impl Peers for PeerMonitor {
     fn replication(&self) -> Vec<ReplicaProgress> {
         let status = self.replica.status();
         let is_leader = matches!(status.role, Role::Leader { .. });
+        let state = self.leading.lock().as_ref().filter(|_| is_leader).map(|leading| leading.catalog.state());
         let conditions = match is_leader {
-            true => self
-                .leading
-                .lock()
-                .clone()
-                .map(|leading| members(&status, &leading.catalog.state(), Some(&self.mesh))),
+            true => state.as_ref().map(|state| members(&status, state, Some(&self.mesh))),
             false => self.minority.members(),
         };
+        let partitions = state.map(|state| self.partitions.complete_shards(&state)).unwrap_or_default();
         let progress = |member: CatalogMember| {
             let (number, (stored, _)) =
                 status.members.by_number.iter().find(|(_, (stored, _))| id(stored) == member.id)?;
             let follower = status.followers.iter().find(|follower| follower.number == *number);
             let matched = follower.map_or(status.committed, |follower| follower.matched);
+            let ranges = self.placement.sharding.complete_shards(member.id.0).ok().flatten();
             Some(ReplicaProgress {
                 address: stored.address.clone(),
                 behind: (is_leader && matched > 0).then(|| status.committed.saturating_sub(matched)),
                 round_trip: self.mesh.round_trip(*number).filter(|_| is_leader && member.is_connected),
-                shards: self.placement.sharding.complete_shards(member.id.0).ok().flatten(),
+                shards: ranges.map(|ranges| ranges + partitions.get(&member.id).unwrap_or(&0)),
                 member,
             })
         };

@@ -9,6 +9,7 @@ use capnp_rpc::rpc_twoparty_capnp::Side;
 use capnp_rpc::twoparty::VatNetwork;
 use photondb_proto::cluster_capnp::{member, peer};
 use photondb_replica::{Member, Replica, Role};
+use photondb_storage::encryption_keys;
 use quinn::{RecvStream, SendStream};
 use tokio::task::LocalSet;
 
@@ -115,6 +116,12 @@ impl peer::Server for Calls {
         let membership = self.membership()?;
         let checked = self.mesh.check_level(params.get()?.get_level());
         checked.map_err(|reason| Error::failed(reason.to_string()))?;
+
+        let is_encrypted = encryption_keys(membership.replica.engine().snapshot().as_ref()).is_some();
+        if is_encrypted && params.get()?.get_is_plain() {
+            let text = "The cluster is encrypted, and this server would store its data plain. Start it with --encryption-key-file.";
+            return Err(Error::failed(text.to_owned()));
+        }
 
         let added = membership.add(&member, params.get()?.get_is_listening()).await;
         let mut answer = results.get().init_answer();

@@ -167,6 +167,7 @@ pub fn add(
         request.get().set_level(LEVEL);
         write_member(member, request.get().init_member());
         request.get().set_is_listening(is_listening);
+        request.get().set_is_plain(keys.is_none());
         let response = request.send().promise.await?;
         let answer = response.get()?.get_answer()?;
         match answer.which().map_err(capnp::Error::from)? {

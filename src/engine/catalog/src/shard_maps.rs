@@ -11,6 +11,7 @@ use photondb_storage::stub::is_shard_stub;
 use photondb_table::cold::Ledger;
 use photondb_table::{Shard, ShardMap};
 
+use crate::ServerId;
 use crate::catalog::{Applied, CatalogEditor, new_uuid};
 use crate::codec::FORMAT_VERSION_SHARD_MAPS;
 use crate::command::{Command, Edit};
@@ -41,18 +42,25 @@ impl CatalogEditor<'_> {
     }
 }
 
-/// Gives the ranges of a table to the servers that its settings name, if it has as many of them as shards.
+/// Gives the ranges of a table to the servers that its settings name.
+///
+/// With another number of shards, as after a repair, the table will be gathered. Until then, only the ranges of lost servers move.
 pub(crate) fn follow_servers(edit: &mut Edit, table: &Table) -> Result<(), CatalogError> {
     if table.partitioning.is_used()
-        || table.shards.len() == 1
         || edit.state.format_version < FORMAT_VERSION_SHARD_MAPS
     {
         return Ok(());
     }
     let map = ShardMap::read(edit.engine.snapshot().as_ref(), table.tree)?;
-    let Some(mut map) = map.filter(|map| map.shards.len() == table.shards.len()) else { return Ok(()) };
+    let Some(mut map) = map else { return Ok(()) };
 
-    for (range, shard) in map.shards.iter_mut().zip(&table.shards) {
+    let has_same_count = map.shards.len() == table.shards.len() && map.shards.len() > 1;
+    let is_named = |server: ServerId| table.shards.iter().any(|shard| shard.replicas.contains(&server));
+    let is_lost = |server: &u128| !is_named(ServerId(*server)) && !edit.state.is_connected(ServerId(*server));
+    for (range, shard) in map.shards.iter_mut().zip(table.shards.iter().cycle()) {
+        if !has_same_count && !range.replicas.iter().any(is_lost) {
+            continue;
+        }
         let others = shard.replicas.iter().filter(|server| **server != shard.primary);
         range.replicas = std::iter::once(&shard.primary).chain(others).map(|server| server.0).collect();
     }

@@ -66,7 +66,9 @@ pub(crate) async fn receive(
     let content = body::read_within(&headers, content, bytes_max).await?;
 
     let attempt = || async {
-        let (name, content, headers) = (format!("{database}.{function}"), content.clone(), headers.clone());
+        let name = format!("{database}.{function}");
+        let content = content.clone();
+        let headers = headers.clone();
         let encode = move || call(name, content, &headers);
         session.run(shared.context.on_worker(session.principal(), limits, encode).await??).await
     };

@@ -89,8 +89,6 @@ fn writes_that_a_cluster_interrupts_are_indeterminate() {
     );
     connection.ask("r.table('t').wait()").expect("ready");
     until(connection, "r.db('rethinkdb').table('replication')('shards').coerceTo('array').eq([1, 1, 1])");
-    // Servers keep moved documents in snapshots for at least two seconds, and longer once a peer is silent.
-    thread::sleep(Duration::from_secs(6));
 
     // The leader is lost during a write over HTTP, and while the cursor of a write is open.
     let cursor = term_of("r.table('log').insert({id: 0}).do(_ => r.range())");
@@ -118,18 +116,11 @@ fn writes_that_a_cluster_interrupts_are_indeterminate() {
 
     // It had the only replica of a shard.
     until(connection, "r.table('log').insert({})('inserted').eq(1)");
-    // The others may still have its documents in the snapshots that they keep for long reads.
-    let end = Instant::now() + PATIENCE;
-    let lost = loop {
-        let is_lost = |id: &u32| connection.ask(&format!("r.table('t').get({id}).update({{}})")).is_err();
-        if let Some(lost) = [0, 300, 599].into_iter().find(is_lost) {
-            break lost;
-        }
-        assert!(Instant::now() < end, "no shard is lost");
-        thread::sleep(Duration::from_millis(200));
-    };
+    let mut is_lost = |id: &u32| connection.ask(&format!("r.table('t').get({id}).update({{}})")).is_err();
+    let lost = (0..600).find(&mut is_lost).expect("a shard is lost");
+    let kept = (0..600).find(|id| !is_lost(id)).expect("a shard is left");
     let update = |id: u32| format!("r.table('t').get({id}).update({{v: 1}})");
     assert_eq!(error(connection, &update(lost)).error, FAILED);
-    let both = format!("{}.do(_ => {})", update((lost + 300) % 600), update(lost));
+    let both = format!("{}.do(_ => {})", update(kept), update(lost));
     assert_eq!(error(connection, &both).error, INDETERMINATE);
 }

@@ -238,7 +238,7 @@ NO_WRITERS = {
     "src/server/src/files/store.rs": "writes only the records and parts of files",
     "src/server/src/own_rows.rs": "writes only tables that the server keeps for itself",
     "src/sql/sql-schema": "rewrites whole tables, which the tests of definitions cover",
-    "src/formats/schema": "sends ReQL",
+    "src/tools/schema": "sends ReQL",
     "src/photondb/src/main/shell": "sends ReQL",
     "src/server/src/job_control.rs": "writes to a system table",
     "src/protocols/redis": "has tables of its own",

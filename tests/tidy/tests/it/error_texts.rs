@@ -12,7 +12,7 @@ const EXCEPTIONS: &[(&str, usize, &str)] = &[
     ("src/engine/storage/src/store.rs", 1, "avoids repeating a line of the log"),
     ("src/engine/table/src/local/write/outcome.rs", 1, "removes the rows that a message quotes"),
     ("src/formats/archive/src/reader.rs", 1, "the errors of `flate2`, which all have one kind"),
-    ("src/formats/schema/src/files/document.rs", 2, "finds the line to show beside a message"),
+    ("src/tools/schema/src/files/document.rs", 2, "finds the line to show beside a message"),
     ("src/photondb/src/main/plugin/examples.rs", 1, "the author of a plugin states the expected text"),
     ("src/query/exec/src/transaction/attempt.rs", 1, "finds the original of a copied error"),
     ("src/query/reql/src/outcome.rs", 1, "removes advice from a message"),

@@ -170,7 +170,12 @@ fn wait(session: &mut Session, table: &TableName, target: &Settings) -> Result<(
             progress.finish();
             return Ok(());
         }
-        let rows = optional_rows(session, "jobs")?.unwrap_or_default();
+
+        // The move outlasts an election, during which nobody knows its progress.
+        let rows = match optional_rows(session, "jobs") {
+            Err(error) if error.query().is_some_and(|error| error.kind == ErrorKind::OpFailed) => Vec::new(),
+            rows => rows?.unwrap_or_default(),
+        };
         if let Some(job) = rows.iter().filter_map(describe_move).find(|job| job.get("id") == status.get("id"))
         {
             progress.set_share(field(&job, &["progress"]).as_number().unwrap_or_default());

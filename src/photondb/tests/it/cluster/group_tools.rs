@@ -149,5 +149,5 @@ fn single_server_has_no_groups() {
     let output = command(&server, "table partition notes --shards 2 --replicas 1");
     assert!(String::from_utf8_lossy(&output.stderr).contains("only a cluster has groups"), "{output:?}");
     prints(&server, "table unpartition notes", "is in the root group");
-    assert_eq!(run(&server, "r.table('notes').config()('shards').count()"), "2");
+    assert_eq!(run(&server, "r.table('notes').config()('shards').count()"), "1");
 }

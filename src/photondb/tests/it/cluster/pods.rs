@@ -178,7 +178,7 @@ fn pods_are_replaced_and_scaled_without_losing_shards() {
         "x".repeat(100)
     );
     expect(2, &insert, "500");
-    expect(0, copies, "[1,2,2]");
+    expect(0, copies, "[5,5,5]");
     let check = |pod| expect(pod, "r.table('t').sum('n')", "124750");
 
     // As in an upgrade. Each pod keeps its volume.
@@ -188,21 +188,21 @@ fn pods_are_replaced_and_scaled_without_losing_shards() {
         check(pod);
     }
     set.scale(5);
-    expect(0, copies, "[1,1,1,1,1]");
+    expect(0, copies, "[3,3,3,3,3]");
     check(4);
     set.scale(3);
-    expect(0, copies, "[1,2,2]");
+    expect(0, copies, "[5,5,5]");
     check(1);
 
     // The pod that may found a cluster is lost with its node.
     expect(1, "r.table('t').reconfigure({shards: 3, replicas: 2})('reconfigured')", "1");
-    expect(1, copies, "[2,2,2]");
+    expect(1, copies, "[3,3,3]");
     expect(1, "r.table('t').wait()('ready')", "1");
     set.lose(0);
     let removal = set.command(1, &["photondb", "cluster", "remove", "photondb-0", "--yes"]).output();
     assert!(removal.as_ref().is_ok_and(|output| output.status.success()), "{removal:?}");
     set.start(0..1);
-    expect(0, copies, "[2,2,2]");
+    expect(0, copies, "[3,3,3]");
     check(0);
 
     // A pod that does not run has no hook, so the leader retires it.

@@ -64,7 +64,8 @@ impl FactorOwner {
 
     /// A cookie may have been left in a browser.
     async fn check_password(&self, shared: &Shared, password: Option<&str>) -> Result<(), HttpError> {
-        let (state, user) = (shared.metadata(), self.0.user());
+        let state = shared.metadata();
+        let user = self.0.user();
         if !Logins::required(&state) || !state.user(user).is_some_and(|user| user.has_password) {
             let message = "A second factor is of no use until you and `admin` have passwords.";
             return Err(HttpError::new(StatusCode::CONFLICT, "Conflict", message));

@@ -249,7 +249,7 @@ fn lose_a_leader_and_then_the_cluster(folder: &Path, store: &Store) {
         Cluster::start_with_http_and(folder, &serve_arguments(store), create_tables).expect("starts");
     let leader = cluster.leader().expect("a leader");
     let first = cluster.members[leader].server.as_ref().expect("runs");
-    // Evictions give each server a log with positions of its own.
+    // Each server has a log with positions of its own.
     ask(
         first,
         "r.table('debits').insert(r.range(-200, 0).map(id => ({id: id, text: r.uuid().add(r.uuid())})))",

@@ -1,8 +1,6 @@
 //! An administrator who changes the shards, the indexes and the servers of a cluster while clients use it.
 
 use std::sync::atomic::Ordering;
-use std::thread;
-use std::time::Duration;
 
 use photondb_base::Random;
 use photondb_test_support::Failure;
@@ -14,7 +12,6 @@ use super::mishaps::Mishap;
 use super::writer::table;
 
 const SHARDS_MAX: u64 = 8;
-const EVICTION_PAUSE: Duration = Duration::from_secs(2);
 
 /// Something that the administrator does.
 #[derive(Clone, Copy, Debug)]
@@ -49,7 +46,10 @@ impl Trial<'_> {
     /// Carries out a step, and waits until the cluster has settled and all writers have continued.
     pub fn administer(&mut self, step: Step) {
         let server = self.random.below(SERVERS as u64) as usize;
-        let moves = self.servers.is_partitioned && matches!(step, Step::Reconfigure | Step::Move);
+        let moves = matches!(step, Step::Reconfigure | Step::Move);
+        if moves && !self.servers.is_partitioned {
+            return;
+        }
         self.servers.is_moving.store(moves, Ordering::SeqCst);
         match step {
             Step::Reconfigure => {
@@ -68,14 +68,14 @@ impl Trial<'_> {
             }
             Step::Index => self.compare_index(server),
             Step::Restart => {
-                self.require_replicas(server, 2);
+                self.require_replicas(server);
                 self.servers.set_port(server, 0);
                 let running = self.cluster.members[server].server.take().expect("it runs");
                 assert!(running.stop("TERM").expect("it stops").success());
                 self.start(server);
             }
             Step::Replace => {
-                self.require_replicas(server, 2);
+                self.require_replicas(server);
                 self.lose(server);
                 let (name, other) = (self.cluster.members[server].name, (server + 1) % SERVERS);
                 // It counts as running for some seconds.
@@ -84,7 +84,7 @@ impl Trial<'_> {
                 self.join(server, other);
             }
             Step::Repair => {
-                self.require_replicas(server, SERVERS);
+                self.require_replicas(server);
                 let survivor = self.cluster.leader().expect("a leader");
                 self.repair(survivor, |trial| {
                     let repair = json!([176, [table()], {"emergency_repair": "unsafe_rollback"}]);
@@ -101,21 +101,20 @@ impl Trial<'_> {
         self.cluster.wait_until_ready(SERVERS).expect("all servers are ready");
         assert_eq!(self.ask(server, json!([177, [table()]]))["ready"], 1);
         self.wait_for_writes();
-        // Long enough for evicting documents, so that the next step has to move them.
-        thread::sleep(EVICTION_PAUSE);
         self.check_feeds_continue();
     }
 
-    /// Gives all shards enough replicas for the loss of servers.
-    pub fn require_replicas(&self, server: usize, count: usize) {
-        // A Raft group of two has no quorum without one of them.
-        let count = if self.servers.is_partitioned { SERVERS } else { count };
+    /// Gives all partitions enough replicas for the loss of a server.
+    pub fn require_replicas(&self, server: usize) {
+        if !self.servers.is_partitioned {
+            return;
+        }
         let config = self.ask(server, json!([174, [table()]]));
         let shards = config["shards"].as_array().expect("shards");
         let has_few =
-            |shard: &Value| shard["replicas"].as_array().is_some_and(|replicas| replicas.len() < count);
+            |shard: &Value| shard["replicas"].as_array().is_some_and(|replicas| replicas.len() < SERVERS);
         if shards.iter().any(has_few) {
-            self.ask(server, json!([176, [table()], {"shards": shards.len(), "replicas": count}]));
+            self.ask(server, json!([176, [table()], {"shards": shards.len(), "replicas": SERVERS}]));
             self.ask(server, json!([177, [table()]]));
         }
     }

@@ -34,7 +34,7 @@ pub const MISHAPS: [Mishap; 5] = [
 impl Trial<'_> {
     pub fn suffer(&mut self, mishap: Mishap, server: usize) {
         let other = (server + 1) % SERVERS;
-        self.require_replicas(server, if matches!(mishap, Mishap::ReplacedProgram) { SERVERS } else { 2 });
+        self.require_replicas(server);
         match mishap {
             Mishap::Wipe => {
                 self.lose(server);

@@ -105,7 +105,10 @@ fn views_and_rollups_begin_under_writes() {
     ] {
         client.batch_execute(statement).expect(statement);
     }
-    assert_eq!(client.query_one("SELECT sales FROM revenue WHERE large", &[]).expect("a row").get::<_, i64>(0), 15);
+    assert_eq!(
+        client.query_one("SELECT sales FROM revenue WHERE large", &[]).expect("a row").get::<_, i64>(0),
+        15
+    );
 }
 
 #[test]

@@ -206,10 +206,10 @@ fn a_cluster_shares_cold_rows_through_a_failover() {
         "{changes:?}"
     );
 
-    // Only hot rows move to the replicas of their shards.
+    // A table with cold rows cannot be partitioned.
     run(client, "UPDATE t SET n = 1 WHERE id % 12 = 0");
     reql(&leader, "r.table('t').reconfigure({shards: 3, replicas: 2}).do(_ => r.table('t').wait())");
-    wait_until(|| reql(&leader, "r.db('rethinkdb').table('replication').sum('shards')") == "6");
+    assert!(reql(&leader, "r.table('t').status()('whole_copy')").contains("cold storage"));
     let acknowledged = kill_while_flushing(leader, Duration::from_millis(700));
     wait_until(|| try_run(client, "FLUSH TABLE t").is_ok());
     let sum = assert_intact(&mut connect(&other), 102 + acknowledged);

@@ -104,6 +104,13 @@ fn members_join_convert_and_rotate() {
     for name in cluster.members.iter().map(|member| member.name).chain(["cold"]) {
         site.assert_sealed(name);
     }
+
+    // A new server gets the arguments of the first one, and joins there.
+    cluster.members.sort_by_key(|member| member.server.is_none());
+    cluster.members[0].arguments.retain(|argument| *argument != site.flag);
+    let refusal = cluster.add(site.folder.path(), "plain").err().expect("a server without keys is refused");
+    assert!(refusal.to_string().contains("--encryption-key-file"), "{refusal}");
+
     let member = cluster.members.iter_mut().find(|member| member.server.is_none()).unwrap();
     let name = member.name;
     site.run(&format!("encryption convert -d {name} --decrypt KEY")).unwrap();

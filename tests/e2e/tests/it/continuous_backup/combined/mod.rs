@@ -47,7 +47,7 @@ enum Step {
     AddOrDropColumn,
     CreateIndex,
     FailOver,
-    /// Lets servers evict documents, and the backup take a base.
+    /// Lets the backup take a base.
     Pause,
 }
 
