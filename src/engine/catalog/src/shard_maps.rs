@@ -46,9 +46,7 @@ impl CatalogEditor<'_> {
 ///
 /// With another number of shards, as after a repair, the table will be gathered. Until then, only the ranges of lost servers move.
 pub(crate) fn follow_servers(edit: &mut Edit, table: &Table) -> Result<(), CatalogError> {
-    if table.partitioning.is_used()
-        || edit.state.format_version < FORMAT_VERSION_SHARD_MAPS
-    {
+    if table.partitioning.is_used() || edit.state.format_version < FORMAT_VERSION_SHARD_MAPS {
         return Ok(());
     }
     let map = ShardMap::read(edit.engine.snapshot().as_ref(), table.tree)?;

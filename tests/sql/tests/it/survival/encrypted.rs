@@ -108,7 +108,7 @@ fn members_join_convert_and_rotate() {
     // A new server gets the arguments of the first one, and joins there.
     cluster.members.sort_by_key(|member| member.server.is_none());
     cluster.members[0].arguments.retain(|argument| *argument != site.flag);
-    let refusal = cluster.add(site.folder.path(), "plain").err().expect("a server without keys is refused");
+    let refusal = cluster.add(site.folder.path(), "plain").expect_err("a server without keys is refused");
     assert!(refusal.to_string().contains("--encryption-key-file"), "{refusal}");
 
     let member = cluster.members.iter_mut().find(|member| member.server.is_none()).unwrap();
