@@ -79,7 +79,10 @@ pub fn differs(recorded: &Recorded, answer: &Result<Value, String>, order: &str)
     // Tables share groups where they can, so their partitions need not be on the servers that RethinkDB would choose.
     let is_partitioned = answer.to_string().contains(r#""partition":"#);
     let has_placements = recorded.placements.is_some();
-    let [found, expected] = [answer, &recorded.answer].map(|value| comparable(value, has_placements));
+    let [found, mut expected] = [answer, &recorded.answer].map(|value| comparable(value, has_placements));
+    if is_partitioned {
+        allow_third_replicas(&mut expected, &found);
+    }
     if found != expected {
         return Some(difference(&found, &expected));
     }
@@ -88,6 +91,22 @@ pub fn differs(recorded: &Recorded, answer: &Result<Value, String>, order: &str)
     }
     let (found, expected) = (placements(answer).join(" "), recorded.placements.as_ref()?.get(order)?);
     (found != *expected).then(|| difference(&found, expected))
+}
+
+/// A partition gets three replicas where RethinkDB has two, if there is a server for that.
+fn allow_third_replicas(expected: &mut Value, found: &Value) {
+    if expected["replicas"] == 2 && found["replicas"] == 3 {
+        expected["replicas"] = 3.into();
+    }
+    match expected {
+        Value::Array(items) => {
+            items.iter_mut().enumerate().for_each(|(at, item)| allow_third_replicas(item, &found[at]))
+        }
+        Value::Object(fields) => {
+            fields.iter_mut().for_each(|(name, it)| allow_third_replicas(it, &found[name]))
+        }
+        _ => {}
+    }
 }
 
 /// An answer without what is different on every server, and possibly without the servers of shards.
