@@ -12,7 +12,9 @@ fn a_backup_with_increments_is_restored_into_a_cluster() {
     let site = Site::start(3);
     let server = site.server(1);
     let command = |words: &[&str]| photondb(site.folder.path(), server, words);
-    let all = "[r.table('renamed').between(r.minval, r.maxval, {index: 'n'}).orderBy('id'), r.table('plain').orderBy('id'), r.table('typed').orderBy('id')]";
+    let sorted = "orderBy('id').coerceTo('array')";
+    let by_index = "r.table('renamed').between(r.minval, r.maxval, {index: 'n'})";
+    let all = &format!("[{by_index}.{sorted}, r.table('plain').{sorted}, r.table('typed').{sorted}]");
 
     run(server, "r.table('t').indexCreate('n')");
     run(server, "r.tableCreate('plain').do(_ => r.table('plain').insert({id: 1}))");
