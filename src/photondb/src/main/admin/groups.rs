@@ -171,7 +171,7 @@ fn wait(session: &mut Session, table: &TableName, target: &Settings) -> Result<(
             return Ok(());
         }
 
-        // The move outlasts an election, during which nobody knows its progress.
+        // The move continues after an election, during which its progress is unknown.
         let rows = match optional_rows(session, "jobs") {
             Err(error) if error.query().is_some_and(|error| error.kind == ErrorKind::OpFailed) => Vec::new(),
             rows => rows?.unwrap_or_default(),

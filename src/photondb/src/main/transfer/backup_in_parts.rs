@@ -124,7 +124,10 @@ impl BackupInParts {
     ) -> Result<(), CommandError> {
         let wanted: BTreeSet<TreeId> =
             self.tables.iter().filter(|(_, name)| is_wanted(name)).map(|(tree, _)| *tree).collect();
-        let Some(base) = self.plan.files.first().filter(|_| !wanted.is_empty()) else { return Ok(()) };
+        if wanted.is_empty() {
+            return Ok(());
+        }
+        let Some(base) = self.plan.files.first() else { return Ok(()) };
 
         let mut reader = base.read()?;
         let mut rows = Batch::new();
