@@ -418,6 +418,11 @@ describe("in the SDK", () => {
     expect([await refusal(2 << 20, "a.png"), await refusal(PART, "a.txt"), await failureOf(r.files.download({ id: randomUUID() }))]).toMatchObject([{ status: 413 }, { status: 415 }, { status: 404 }]);
   });
 
+  test("a refused upload announces that its connection closes", async () => {
+    const response = await ann.post(randomBytes(PART), { name: "a.txt", table: "posts", column: "cover" });
+    expect([response.status, response.headers.get("Connection")]).toEqual([415, "close"]);
+  });
+
   test("a URL belongs to the current login", async () => {
     const r = clientOf(server);
     await r.auth.signUp("ida@example.com", "a long password");

@@ -1,7 +1,7 @@
 //! Error responses, which all are JSON objects of the same form.
 
 use axum::Json;
-use axum::http::header::{CONNECTION, RETRY_AFTER};
+use axum::http::header::RETRY_AFTER;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use photondb_reql::text::{Span, TextError};
@@ -245,10 +245,6 @@ impl IntoResponse for HttpError {
         let mut response = (self.status, Json(json!({ "error": self.to_json() }))).into_response();
         if let Some(seconds) = self.retry_after_seconds {
             response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(seconds));
-        }
-        // Hyper closes a connection whose body was left unread. Without a warning, a client would use it again.
-        if self.status == StatusCode::PAYLOAD_TOO_LARGE {
-            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response
     }

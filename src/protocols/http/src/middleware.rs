@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::body::Body;
+use axum::body::{Body, HttpBody};
 use axum::extract::Request;
 use axum::http::header::{
     ACCEPT_RANGES, ACCESS_CONTROL_REQUEST_HEADERS, AUTHORIZATION, CONNECTION, CONTENT_DISPOSITION,
@@ -86,6 +86,8 @@ impl Application {
         // The layer for CORS answers each `OPTIONS` by itself.
         let asks_about_tus =
             request.method() == Method::OPTIONS && request.uri().path().starts_with(files::PATH);
+        let is_http_1 = request.version() < Version::HTTP_2;
+        let body_bytes = request.body().size_hint().exact();
         let mut response = match refusal {
             // Only the router leaves out the body by itself.
             Some(refusal) if request.method() == Method::HEAD => refusal.map(|_| Body::empty()),
@@ -95,6 +97,11 @@ impl Application {
         span.end(|| Outcome::Status(response.status().as_u16()));
         if asks_about_tus {
             files::advertise(response.headers_mut());
+        }
+
+        // Hyper closes a connection whose body was left unread. Without a warning, a client would use it again.
+        if is_http_1 && may_leave_unread(response.status(), body_bytes) {
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
 
         self.shared.endpoint.answers.count(response.status());
@@ -127,6 +134,16 @@ impl Application {
         };
         response
     }
+}
+
+/// Whether a response may have been sent before the end of a request body with so many bytes.
+fn may_leave_unread(status: StatusCode, body_bytes: Option<u64>) -> bool {
+    /// A shorter body usually arrives together with its head, and hyper skips it.
+    const SKIPPED_BYTES_MAX: u64 = 1024;
+
+    let is_refusal = status.is_client_error() || status.is_server_error();
+    status == StatusCode::PAYLOAD_TOO_LARGE
+        || is_refusal && body_bytes.is_none_or(|bytes| bytes > SKIPPED_BYTES_MAX)
 }
 
 /// Returns the CORS settings. Pages of other origins can never use cookies.
