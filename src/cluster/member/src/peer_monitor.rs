@@ -463,7 +463,10 @@ impl Peers for PeerMonitor {
     fn replication(&self) -> Vec<ReplicaProgress> {
         let status = self.replica.status();
         let is_leader = matches!(status.role, Role::Leader { .. });
-        let state = self.leading.lock().as_ref().filter(|_| is_leader).map(|leading| leading.catalog.state());
+        let state = match &*self.leading.lock() {
+            Some(leading) if is_leader => Some(leading.catalog.state()),
+            _ => None,
+        };
         let conditions = match is_leader {
             true => state.as_ref().map(|state| members(&status, state, Some(&self.mesh))),
             false => self.minority.members(),

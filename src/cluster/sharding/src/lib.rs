@@ -2,8 +2,8 @@
 //!
 //! Each server has all their keys and index entries, but [stubs](photondb_storage::stub) in place of the documents of other
 //! servers' ranges. This crate fetches those documents for readers, and *backfills* the ones that a
-//! [`ShardMap`](photondb_table::ShardMap) gives to this server. It creates no stubs. The servers tell each other what they lack by
-//! regular reports, from which a server of the last release also decides what it may evict.
+//! [`ShardMap`](photondb_table::ShardMap) gives to this server. It creates no stubs. Each server regularly reports the ranges that it
+//! lacks, from which a server of the last release also decides what it may evict.
 //!
 //! Invariants:
 //!

@@ -61,6 +61,23 @@ impl Derivations {
         target.is_view || target.is_new() && self.views.iter().any(|view| view.result == Some(position))
     }
 
+    /// Refuses a view whose source is restored with it, if a plain table has its name. That would keep its rows, and go stale.
+    pub(crate) fn check_views<S: Server>(&self, targets: &[Target]) -> Result<(), S::Error> {
+        for view in &self.views {
+            if let Some(position) = view.result
+                && !self.is_computed(targets, position)
+            {
+                let name = &targets[position].name;
+                let source = &targets[view.source].name;
+                return Err(S::refusal(format!(
+                    "table {name} was saved as a live view of {source}, but is a plain table on this server; drop it so \
+                     that it is computed again, or choose the other tables with --import"
+                )));
+            }
+        }
+        Ok(())
+    }
+
     pub(crate) fn has_rollup_into(&self, position: usize) -> bool {
         self.rollups.iter().any(|rollup| rollup.result == Some(position))
     }
@@ -114,7 +131,9 @@ impl<D: Destination> Restorer<'_, D> {
                 self.note_left_out(source, "rollup", &rollup.into);
                 continue;
             }
-            if !source.is_new() || self.is_abandoned(source) {
+            // An existing source keeps its settings, unless results are restored that would otherwise go stale.
+            let is_wanted = source.is_new() || result.is_some();
+            if !is_wanted || self.is_abandoned(source) {
                 continue;
             }
             self.destination.announce("resuming rollups");

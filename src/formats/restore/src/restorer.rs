@@ -106,6 +106,9 @@ pub fn restore<D: Destination>(
     targets: &mut [Target],
     options: &RestoreOptions,
 ) -> Result<Report, D::Error> {
+    let derivations = Derivations::of(targets);
+    derivations.check_views::<D>(targets)?;
+
     let mut restorer = Restorer::new(destination, options);
     restorer.install_plugins()?;
     if targets.iter().any(|target| target.description.is_some()) {
@@ -120,7 +123,6 @@ pub fn restore<D: Destination>(
     restorer.created_databases.extend(created.into_iter().map(|name| (name.clone(), name)));
     restorer.create_all(targets)?;
     targets.iter().try_for_each(|target| restorer.pause_present_timers(target))?;
-    let derivations = Derivations::of(targets);
     let stored = (0..targets.len()).filter(|position| !derivations.is_computed(targets, *position));
     restorer.load(targets, &derivations, stored)?;
     if !options.omits_indexes {

@@ -113,6 +113,8 @@ struct Shard {
     is_unavailable: bool,
     /// Whether it has one replica.
     is_single: bool,
+    /// Whether it has two voting replicas, which both must run.
+    has_two_voters: bool,
     /// The replicas with their states.
     replicas: Vec<(ServerId, &'static str)>,
 }
@@ -138,6 +140,11 @@ impl Availability {
     /// Whether a shard is stored on a single one of several servers.
     pub fn has_single_copy(&self) -> bool {
         self.is_divided && self.shards.iter().any(|shard| shard.is_single)
+    }
+
+    /// Whether a shard has two voting replicas.
+    pub fn has_two_voters(&self) -> bool {
+        self.shards.iter().any(|shard| shard.has_two_voters)
     }
 
     fn replicas(&self) -> impl Iterator<Item = &(ServerId, &'static str)> {
@@ -218,7 +225,8 @@ impl Shard {
         // RethinkDB lists the servers that it cannot reach last.
         replicas.sort_by_key(|(server, condition)| (*condition == DISCONNECTED, Reverse(*server)));
         let is_single = shard.replicas.len() == 1;
-        Self { primary, is_unavailable: stored.is_unavailable, is_single, replicas }
+        let has_two_voters = shard.voting().count() == 2;
+        Self { primary, is_unavailable: stored.is_unavailable, is_single, has_two_voters, replicas }
     }
 }
 

@@ -59,7 +59,7 @@ pub(crate) fn rows(sources: &Sources, format: IdentifierFormat) -> Vec<Datum> {
         let issue = |table: &Arc<Table>| {
             let availability = Availability::of(&sources.tables, &state, table);
             incomplete_table(&state, table, &availability, format)
-                .or_else(|| single_copy(&state, table, &availability, format))
+                .or_else(|| too_few_replicas(&state, table, &availability, format))
         };
         rows.extend(tables.filter_map(issue).take(TABLES_MAX));
     }
@@ -130,20 +130,30 @@ fn incomplete_table(
     Some(row(id, KIND, is_critical, description, Datum::object(info)))
 }
 
-/// The issue of a table whose documents would be lost with a single server.
-fn single_copy(
+/// The issue of a table that cannot do without one of its servers.
+fn too_few_replicas(
     state: &State,
     table: &Table,
     availability: &Availability,
     format: IdentifierFormat,
 ) -> Option<Datum> {
-    const KIND: &str = "single_copy";
-    availability.has_single_copy().then(|| {
-        let description = format!(
-            "Some shards of table `{}.{}` have a single replica, so their documents are lost if its server is. To keep more copies, reconfigure the table with `shards: {}` and `replicas: 3`.", state.database_name(table), table.name, table.shard_count()
-        );
-        let info = [("db", database_label(state, table, format)), ("table", table_label(table, format))];
-        let id = Uuid::new_v5(&Uuid::from_u128(table.id.0), KIND.as_bytes());
-        row(id, KIND, false, description, Datum::object(info))
-    })
+    // A cluster of two survives no failure, whatever its tables have.
+    let could_spare_one = table.partitioning.by.is_some() && state.members().len() > 2;
+    let (kind, danger) = if availability.has_single_copy() {
+        ("single_copy", "a single replica, so their documents are lost if its server is")
+    } else if could_spare_one && availability.has_two_voters() {
+        ("two_replicas", "two voting replicas, so they are unavailable while either server is down")
+    } else {
+        return None;
+    };
+
+    let description = format!(
+        "Some shards of table `{}.{}` have {danger}. To keep more copies, reconfigure the table with `shards: {}` and `replicas: 3`.",
+        state.database_name(table),
+        table.name,
+        table.shard_count()
+    );
+    let info = [("db", database_label(state, table, format)), ("table", table_label(table, format))];
+    let id = Uuid::new_v5(&Uuid::from_u128(table.id.0), kind.as_bytes());
+    Some(row(id, kind, false, description, Datum::object(info)))
 }

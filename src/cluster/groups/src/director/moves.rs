@@ -379,7 +379,10 @@ impl TableCopy<'_> {
             if progress.error.is_some() {
                 continue;
             }
-            if let Some(target) = target_of(table).filter(|_| progress.ready && !stays_in_root) {
+            if progress.ready
+                && !stays_in_root
+                && let Some(target) = target_of(table)
+            {
                 progress = index_progress(self.peers, &target, index)?;
             }
             if !progress.ready {

@@ -108,7 +108,10 @@ fn relieve_settings(catalog: &Catalog, cluster: &Cluster<'_>) -> Result<(), Cata
 
     // The groups of a move that is under way are healed like any others.
     leaving.extend(cluster.servers.iter().filter(|(_, it)| it.room_bytes.is_none()).map(|(id, _)| *id));
-    for table in state.partitioned_tables().filter(|_| !leaving.is_empty()) {
+    if leaving.is_empty() {
+        return Ok(());
+    }
+    for table in state.partitioned_tables() {
         if table.partitioning.by.is_some() && table.partitioning.moving.is_none() && state.is_moving(table) {
             catalog.move_replicas(table.id, &leaving)?;
         }

@@ -62,7 +62,10 @@ fn check_rows(state: &TableState, has: impl Fn(TreeId) -> bool) -> Result<(), Br
     invariant!(has(state.layout.tree), "one batch has all changed documents of the table {id}");
 
     // The rows of a partitioned table only come here when it moves, which changes none of them.
-    for index in state.indexes.iter().filter(|_| state.layout.partitions.is_none()) {
+    if state.layout.partitions.is_some() {
+        return Ok(());
+    }
+    for index in &state.indexes {
         invariant!(
             !index.has_view_notes || has(index.tree),
             "a batch has the notes for all views of the table {id}"

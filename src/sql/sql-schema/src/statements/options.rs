@@ -228,7 +228,7 @@ fn place(draft: &mut Draft<'_>, [partition, shards, replicas]: [Option<String>; 
             })
             .transpose()
     };
-    let kept = current.filter(|_| by.is_some());
+    let kept = if by.is_some() { current } else { None };
     let count = number("shards", &shards)?.unwrap_or(kept.map_or(1, Table::shard_count));
     let replicas = number("replicas", &replicas)?.filter(|_| !state.members().is_empty());
     let replicas = state.replicas_like(kept.map_or(&[][..], |old| &old.shards), replicas);

@@ -117,6 +117,36 @@ fn a_view_follows_its_copy_or_keeps_its_rows() {
 }
 
 #[test]
+fn force_leaves_no_view_or_rollup_stale() {
+    let site = Site::start("CREATE TABLE u (id int PRIMARY KEY)");
+    let run = |query: &str| reql(&site.server, query);
+    let insert = |id: u32| run(&format!("r.table('t').insert({{id: {id}, ts: r.epochTime(1)}})"));
+    run("r.tableCreate('t')");
+    insert(1);
+    run(r#"r.table('t').config().update({views: [{into: 'v', query: "r.table('t').count()"}]})"#);
+    run("r.table('t').config().update({rollups: [{into: 'sums', time: 'ts', every: 60}]})");
+    let counts = || {
+        run("[r.table('v').sync(), r.table('sums').sync()]");
+        run("[r.table('v').get('all')('reduction'), r.table('sums').sum('count')]")
+    };
+    assert_eq!(counts(), "[1,1]");
+    site.run(&site.server, "dump -e test -f d.tar.gz");
+
+    // Both become plain tables, and miss a row.
+    run("r.tableDrop('t')");
+    site.run(&site.server, "restore d.tar.gz -i test.t");
+    run("r.table('t').config().update({rollups: []})");
+    insert(2);
+
+    let all = "restore d.tar.gz --force -i test.t -i test.v -i test.sums";
+    assert!(site.fail(&site.server, all).contains("test.v was saved as a live view of test.t"));
+    run("r.tableDrop('v')");
+    site.run(&site.server, all);
+    insert(3);
+    assert_eq!(counts(), "[3,3]");
+}
+
+#[test]
 fn an_interrupted_restore_is_finished_but_a_complete_table_keeps_its_settings() {
     let site = Site::start(
         "CREATE TABLE t (id int PRIMARY KEY CHECK (id > 0)); INSERT INTO t VALUES (1), (2); CREATE USER 'ann' WITH PASSWORD 'a long password' ROLE user",

@@ -166,7 +166,8 @@ impl Build<'_> {
         // Until the groups have followed the catalog, they accept writes that pass the root by.
         drop(partitions.fence(table)?);
 
-        let (engine, index) = (&self.builder.engine, self.index);
+        let engine = &self.builder.engine;
+        let index = self.index;
         let mut rest = DatumRange::all();
         let mut scratch = Scratch::default();
         index.rows_processed.store(0, Ordering::Relaxed);

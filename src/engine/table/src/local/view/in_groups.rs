@@ -63,8 +63,10 @@ impl GroupDocuments {
 
     /// The primary keys of up to `count` documents after a key.
     pub(super) fn keys_after(&self, after: &Bytes, count: usize) -> Result<Vec<Datum>, TableError> {
-        let left =
-            keys::decode(after).filter(|_| !after.is_empty()).map_or(Bound::Unbounded, Bound::Excluded);
+        let left = match keys::decode(after) {
+            Some(key) if !after.is_empty() => Bound::Excluded(key),
+            _ => Bound::Unbounded,
+        };
         let mut found = Vec::new();
         self.visit(Source::Primary(DatumRange::new(left, Bound::Unbounded)), |document| {
             found.extend(document.get(&self.table.primary_key).map(|key| key.detached()));
