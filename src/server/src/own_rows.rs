@@ -69,6 +69,7 @@ fn write(shards: &dyn Shards, table: TableId, kind: WriteKind) -> Result<(), Wri
         rules: None,
         revision: None,
         own_checks: None,
+        load: None,
     })?;
     summary.first_error.map_or(Ok(()), |message| Err(WriteError::Refused(message)))
 }

@@ -41,6 +41,10 @@ pub(crate) fn check(bytes: &[u8]) {
     if let Some(template) = template::extract(&text) {
         assert!(template.text.contains(&format!("${}", template.values.len())), "{}", template.text);
     }
+    if let Some(rows) = template::extract_rows(&text) {
+        assert_eq!(rows.values.len() % rows.types.len(), 0);
+        assert_eq!(parse(&rows.text).is_ok(), parse(&text).is_ok(), "{}", rows.text);
+    }
     for language in [Language::Sql, Language::Plpgsql] {
         drop(photondb_sql_plan::procedural::parse_body(language, &text));
     }

@@ -42,6 +42,18 @@ impl FieldLookup {
         packed.number(self.position(packed)?)
     }
 
+    /// Prefetches the values where the field was last found, before it is looked up in each of some objects.
+    pub(crate) fn touch(&self, objects: &[DatumRef<'_>]) {
+        let position = self.position.load(Ordering::Relaxed) as usize;
+        let mut sum = 0_u8;
+        for object in objects {
+            if let DatumRef::Object(ObjectRef(ObjectView::Packed(object))) = object {
+                sum = sum.wrapping_add(object.touch(position));
+            }
+        }
+        std::hint::black_box(sum);
+    }
+
     #[inline]
     fn position(&self, object: PackedObject<'_>) -> Option<usize> {
         let last = self.position.load(Ordering::Relaxed) as usize;

@@ -285,7 +285,14 @@ impl Object {
             && object.bytes().len() <= REPACKED_BYTES_MAX
             && value.as_ref().is_none_or(is_small)
         {
-            let replaced = object.search(key.as_bytes()).map_or_else(|at| at..at, |at| at..at + 1);
+            let found = object.search(key.as_bytes());
+            if let (Ok(position), None, None) = (found, &value, object.pseudo_type())
+                && let Some(bytes) = packed::without_scalar(object, position)
+            {
+                return Self::from_packed(bytes.into());
+            }
+
+            let replaced = found.map_or_else(|at| at..at, |at| at..at + 1);
             return Self::from_packed(packed::Writer::lent(|writer| {
                 writer.begin_object();
                 writer.fields(self.view(), 0..replaced.start);

@@ -385,6 +385,12 @@ impl<'a> DatumRef<'a> {
         }
     }
 
+    /// The bytes of a packed array or object.
+    #[inline]
+    pub fn as_packed(self) -> Option<&'a [u8]> {
+        self.packed_composite()
+    }
+
     /// Whether this is an array or object that is not packed. Converting it to a [`Datum`] then
     /// copies every item.
     pub fn is_tree(self) -> bool {

@@ -216,6 +216,35 @@ impl Batch {
         self.encoded = sorted;
     }
 
+    /// Removes the puts that `takes` accepts, given their trees, keys and values.
+    pub fn divert(&mut self, mut takes: impl FnMut(TreeId, &[u8], &[u8]) -> bool) {
+        let mut kept_bytes = 0;
+        let mut start = 0;
+        while let Some(rest) = self.encoded.get(start..) {
+            let mut operations = OperationRefs::new(rest);
+            let Some(operation) = operations.next() else { break };
+            let end = start + operations.at;
+            if matches!(operation, OperationRef::Put { tree, key, value } if takes(tree, key, value)) {
+                self.operations -= 1;
+            } else {
+                if kept_bytes < start {
+                    self.encoded.copy_within(start..end, kept_bytes);
+                }
+                kept_bytes += end - start;
+            }
+            start = end;
+        }
+        self.encoded.truncate(kept_bytes);
+    }
+
+    /// The trees, keys and values of the puts.
+    pub fn puts(&self) -> impl Iterator<Item = (TreeId, &[u8], &[u8])> {
+        OperationRefs::new(&self.encoded).filter_map(|operation| match operation {
+            OperationRef::Put { tree, key, value } => Some((tree, key, value)),
+            _ => None,
+        })
+    }
+
     /// Whether an operation changes a tree.
     pub fn changes(&self, wanted: TreeId) -> bool {
         OperationRefs::new(&self.encoded).any(|operation| match operation {
@@ -445,6 +474,7 @@ impl<'a> OperationRefs<'a> {
         Some(slice)
     }
 
+    #[inline(always)]
     fn read(&mut self) -> Option<OperationRef<'a>> {
         let kind = *self.encoded.get(self.at)?;
         self.at += 1;
@@ -472,6 +502,7 @@ impl<'a> OperationRefs<'a> {
 impl<'a> Iterator for OperationRefs<'a> {
     type Item = OperationRef<'a>;
 
+    #[inline]
     fn next(&mut self) -> Option<OperationRef<'a>> {
         if self.at >= self.encoded.len() {
             return None;
@@ -537,6 +568,23 @@ mod tests {
         let before = batch.clone();
         batch.sort();
         assert!(batch.operations().eq(before.operations()));
+    }
+
+    #[test]
+    fn diverted_puts_leave_the_others_in_order() {
+        let mut batch = Batch::new();
+        let mut expected = Batch::new();
+        for number in 0..20_u8 {
+            batch.put(TreeId(u64::from(number % 3)), [number], vec![number; usize::from(number)]);
+            if number % 3 != 1 {
+                expected.put(TreeId(u64::from(number % 3)), [number], vec![number; usize::from(number)]);
+            }
+            batch.delete(TreeId(1), [number]);
+            expected.delete(TreeId(1), [number]);
+        }
+        batch.divert(|tree, _, _| tree == TreeId(1));
+        assert_eq!(batch.len(), expected.len());
+        assert!(batch.operations().eq(expected.operations()));
     }
 
     #[test]

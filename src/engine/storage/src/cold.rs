@@ -65,6 +65,7 @@ pub fn is_cold(stored: &[u8]) -> bool {
 }
 
 /// The numbers of the reshapings that the value of a cold stub lacks in its file.
+#[inline]
 pub fn reshapings(stub: &[u8]) -> Option<RangeInclusive<u32>> {
     let (first, last) = stub.get(COLD_STUB_BYTES..)?.split_first_chunk()?;
     Some(u32::from_le_bytes(*first)..=u32::from_le_bytes(*last.first_chunk()?))

@@ -21,7 +21,7 @@ use crate::poison::Poison;
 use crate::read_set::ReadSet;
 use crate::reserve::Headroom;
 use crate::scrub;
-use crate::shared::Shared;
+use crate::shared::{Logging, Shared};
 
 /// If the log after the last checkpoint is longer than this when the engine closes, it writes a
 /// checkpoint, so that the next start does not have to apply the log.
@@ -84,12 +84,20 @@ impl Engine for DiskEngine {
         self.shared.append(batch)
     }
 
+    fn append_unlogged(&self, batch: Batch) -> Result<LogPosition, StorageError> {
+        self.shared.append_if(batch, None, Logging::IfRead).map(Option::unwrap_or_default)
+    }
+
+    fn persist_unlogged(&self) -> Result<(), StorageError> {
+        self.shared.persist_unlogged()
+    }
+
     fn append_if(&self, batch: Batch, mut reads: ReadSet) -> Result<Option<LogPosition>, StorageError> {
         // Most of the comparison is done here, where other writers need not wait for it.
         if !reads.validate(self.shared.snapshot().as_ref())? {
             return Ok(None);
         }
-        self.shared.append_if(batch, Some(reads))
+        self.shared.append_if(batch, Some(reads), Logging::Always)
     }
 
     fn commit(&self, batch: Batch) -> Result<LogPosition, StorageError> {

@@ -86,6 +86,17 @@ pub trait Engine: Send + Sync {
         done(self.append(batch).map(drop));
     }
 
+    /// [`Engine::append`] for trees that a crash would drop anyway. Unless backups or other servers read the log, the batch
+    /// passes it by, and only [`Engine::persist_unlogged`] makes it durable. Until then, a crash keeps any part of such batches.
+    fn append_unlogged(&self, batch: Batch) -> Result<LogPosition, StorageError> {
+        self.append(batch)
+    }
+
+    /// Makes the earlier batches of [`Engine::append_unlogged`] as durable as the next record of the log will be.
+    fn persist_unlogged(&self) -> Result<(), StorageError> {
+        Ok(())
+    }
+
     /// [`Engine::append`], unless an earlier batch has changed something in `reads`: then nothing is appended, and the
     /// result is `None`. Only the engine that decides the order of batches can do this.
     fn append_if(&self, _batch: Batch, _reads: ReadSet) -> Result<Option<LogPosition>, StorageError> {

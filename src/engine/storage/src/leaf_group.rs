@@ -15,11 +15,15 @@ use crate::error::StorageError;
 use crate::handle::Handle;
 use crate::leaf_list::LeafList;
 use crate::node::{Body, Root, Value};
-use crate::page::StoredValue;
+use crate::page::{StoredValue, touch_starts};
 use crate::range::KeyRange;
 use crate::store::DATA;
 use crate::stub::{FETCH_BYTES_MAX, value_bytes};
 use crate::view::{TreeSnapshot, View};
+
+/// [`LeafGroup::values`] stops after the leaf that reaches one of these numbers, so that all stay in the processor's cache.
+const WINDOW_LEAVES_MAX: usize = 16;
+const WINDOW_VALUES_MAX: usize = 256;
 
 /// The groups of one tree in a snapshot. Holds the snapshot. In a fork, only [`LeafGroups::record`] records a read.
 pub struct LeafGroups {
@@ -42,6 +46,8 @@ pub struct LeafGroup {
     leaves: OnceCell<Arc<LeafList>>,
     /// The last leaf that was read, with its index and the positions of its entries in the group.
     leaf: Option<(Handle, usize, Range<usize>)>,
+    /// The leaves of the last values that were read together, with the indexes of these.
+    window: Vec<(Handle, Range<usize>)>,
     /// The last value, if it could not be borrowed from its leaf.
     fetched: Bytes,
     cold: ColdValues,
@@ -158,6 +164,7 @@ impl LeafGroups {
             positions,
             leaves: OnceCell::new(),
             leaf: None,
+            window: Vec::new(),
             fetched: Bytes::new(),
             tree: self.tree,
             cold: ColdValues::default(),
@@ -225,10 +232,52 @@ impl LeafGroup {
         self.read::<true>(position)
     }
 
+    /// The stored values at the first of some positions. They end before one that only [`LeafGroup::value`] can read.
+    ///
+    /// Reading a value takes several misses of the processor's cache, each of which depends on the last one. Here, each step
+    /// is taken for all values before the next, so that their misses overlap.
+    pub fn values(&mut self, positions: Range<usize>) -> Result<Vec<&[u8]>, StorageError> {
+        self.window.clear();
+        let mut next = positions.start;
+        while next < positions.end
+            && self.window.len() < WINDOW_LEAVES_MAX
+            && next - positions.start < WINDOW_VALUES_MAX
+        {
+            if !self.leaf.as_ref().is_some_and(|(_, _, entries)| entries.contains(&next)) {
+                self.enter_leaf(next)?;
+            }
+            let (leaf, _, entries) = self.leaf.as_ref().ok_or_else(wrong_count)?;
+            let end = entries.end.min(positions.end);
+            self.window.push((leaf.clone(), next - entries.start..end - entries.start));
+            next = end;
+            if !matches!(leaf, Handle::Shared(..)) && !leaf.can_borrow_all_values() {
+                break;
+            }
+        }
+
+        let first_values = self.window.iter().filter_map(|(leaf, indexes)| leaf.stored(indexes.start));
+        std::hint::black_box(first_values.map(|value| value.bytes.len()).sum::<usize>());
+
+        let mut values = Vec::with_capacity(next - positions.start);
+        'leaves: for (leaf, indexes) in &self.window {
+            for index in indexes.clone() {
+                let Some(value) = leaf.stored(index) else { break 'leaves };
+                values.push(value.bytes);
+            }
+        }
+        touch_starts(values.iter().copied());
+        Ok(values)
+    }
+
     #[inline]
     fn read<const RESOLVES: bool>(&mut self, position: usize) -> Result<StoredValue<'_>, StorageError> {
         if !self.leaf.as_ref().is_some_and(|(_, _, entries)| entries.contains(&position)) {
             self.enter_leaf(position)?;
+            if let Some((leaf, _, entries)) = &self.leaf
+                && entries.start == position
+            {
+                leaf.touch_values();
+            }
         }
         let (leaf, _, entries) = self.leaf.as_ref().ok_or_else(wrong_count)?;
         let index = position - entries.start;
@@ -247,16 +296,12 @@ impl LeafGroup {
             Some((_, child, entries)) if entries.end <= position => (child + 1, entries.end),
             _ => (0, 0),
         };
-        let is_sequential = start == position;
         while child + 1 < self.node.count() && start + self.node.child_entries(child) as usize <= position {
             start += self.node.child_entries(child) as usize;
             child += 1;
         }
         let leaf = self.view.load_child(&self.node, child)?;
         let leaf = leaf.filter(|leaf| position < start + leaf.count()).ok_or_else(wrong_count)?;
-        if is_sequential {
-            leaf.touch_values();
-        }
         let entries = start..start + leaf.count();
         self.leaf = Some((leaf.shareable(), child, entries));
         Ok(())

@@ -66,12 +66,14 @@ pub fn stored_part(record: &[u8]) -> Option<Bytes> {
         start = operations.offset();
     }
 
-    // The batch keeps its position in the log, where no record is empty.
-    let mut batch = Batch::continuing(&stored, 0);
-    if stored.is_empty() {
-        batch.drop_tree(TreeId(FIRST_ID));
-    }
-    Some(batch.into_encoded())
+    Some(if stored.is_empty() { empty_record() } else { stored.into() })
+}
+
+/// Keeps the position of a batch in the log, where each record needs an operation.
+pub(crate) fn empty_record() -> Bytes {
+    let mut batch = Batch::new();
+    batch.drop_tree(TreeId(FIRST_ID));
+    batch.into_encoded()
 }
 
 /// By how many bytes a batch would change the size of some trees in memory.

@@ -268,14 +268,8 @@ impl Packed {
     /// whereas parsing a value needs one read after the other. Reading all values is faster after
     /// this.
     pub(crate) fn touch_values(&self) {
-        let mut sum = 0_u8;
-        for index in 0..self.count() {
-            let (start, _) = self.value_offset(index);
-            for line in 0..TOUCHED_LINES {
-                sum = sum.wrapping_add(self.bytes.get(start + line * LINE_BYTES).copied().unwrap_or(0));
-            }
-        }
-        std::hint::black_box(sum);
+        let from_start = |index| self.bytes.get(self.value_offset(index).0..).unwrap_or_default();
+        touch_starts((0..self.count()).map(from_start));
     }
 
     /// Value `index` of a leaf, if it is stored in the page.
@@ -318,6 +312,18 @@ impl Packed {
         let at = HEADER_BYTES + 2 * self.count() + 2 + CHILD_BYTES * index + POINTER_BYTES;
         u64_at(&self.bytes, at).unwrap_or(0)
     }
+}
+
+/// Prefetches the first cache lines of some values.
+#[inline]
+pub(crate) fn touch_starts<'a>(values: impl Iterator<Item = &'a [u8]>) {
+    let mut sum = 0_u8;
+    for value in values {
+        for line in 0..TOUCHED_LINES {
+            sum = sum.wrapping_add(value.get(line * LINE_BYTES).copied().unwrap_or(0));
+        }
+    }
+    std::hint::black_box(sum);
 }
 
 /// Bytes of an entry besides key and value.

@@ -24,7 +24,7 @@ impl<'r, 'o> Run<'r, 'o> {
     }
 
     /// The next operation, if it sets a key of the tree that is after `last` and before `end`.
-    pub(crate) fn next_put(&mut self, last: &[u8], end: Option<&[u8]>) -> Option<(&'r [u8], Bytes)> {
+    pub(crate) fn next_put(&mut self, last: &[u8], end: Option<&[u8]>) -> Option<(&'r [u8], &'r [u8])> {
         let wanted = self.tree;
         let is_near = |operation: &OperationRef<'_>| match operation {
             OperationRef::Put { tree, key, .. } => {
@@ -33,8 +33,13 @@ impl<'r, 'o> Run<'r, 'o> {
             _ => false,
         };
         match self.operations.next_if(is_near)? {
-            OperationRef::Put { key, value, .. } => Some((key, self.record.slice_ref(value))),
+            OperationRef::Put { key, value, .. } => Some((key, value)),
             _ => None,
         }
+    }
+
+    /// A value of the record that can outlive it.
+    pub(crate) fn shared(&self, value: &[u8]) -> Bytes {
+        self.record.slice_ref(value)
     }
 }

@@ -21,7 +21,7 @@ use crate::health::{Failures, Health};
 use crate::held::HeldNodes;
 use crate::log::{Log, TimePrecision};
 use crate::memory_loan::MemoryLoan;
-use crate::memory_trees::stored_part;
+use crate::memory_trees::{empty_record, stored_part};
 use crate::open_options::OpenOptions;
 use crate::pending::PendingWrites;
 use crate::poison::Poison;
@@ -70,6 +70,23 @@ pub(crate) struct Shared {
     room: Condvar,
 }
 
+/// Whether the operations of a batch are written to the log.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Logging {
+    Always,
+    /// Only if backups read the log. Otherwise, an empty record takes their position.
+    IfRead,
+}
+
+/// A sealed batch on its way into the log.
+struct Record {
+    bytes: Bytes,
+    pushes_start: Option<usize>,
+    waiters: SyncWaiters,
+    is_synced_early: bool,
+    logging: Logging,
+}
+
 /// The outcome of an attempt to append a record.
 enum Attempt {
     Applied(LogPosition),
@@ -84,12 +101,14 @@ enum Attempt {
 #[derive(Default)]
 pub(crate) struct Counters {
     pub applied: AtomicU64,
+    /// The position of the last batch that has passed the log by.
+    pub unlogged: AtomicU64,
     pub dirty_bytes: AtomicU64,
     pub frozen_bytes: AtomicU64,
     /// Memory that was taken from the page cache.
     pub borrowed_bytes: AtomicU64,
     pub log_bytes_since_checkpoint: AtomicU64,
-    /// The part of that which is in bulk values.
+    /// The bytes since then that are in bulk values, or in batches that are not logged.
     pub bulk_bytes: AtomicU64,
     pub commits: AtomicU64,
     pub checkpoints: AtomicU64,
@@ -158,7 +177,7 @@ impl Shared {
     #[inline]
     pub(crate) fn append(&self, batch: Batch) -> Result<LogPosition, StorageError> {
         // Without reads, there is no conflict.
-        self.append_if(batch, None).map(Option::unwrap_or_default)
+        self.append_if(batch, None, Logging::Always).map(Option::unwrap_or_default)
     }
 
     /// Appends a batch. Returns `None` instead if something in `reads` has changed.
@@ -166,6 +185,7 @@ impl Shared {
         &self,
         batch: Batch,
         mut reads: Option<ReadSet>,
+        logging: Logging,
     ) -> Result<Option<LogPosition>, StorageError> {
         let is_empty = batch.is_empty();
         let waiters = batch.waiters();
@@ -174,7 +194,7 @@ impl Shared {
             && batch.len() >= EARLY_SYNC_OPERATIONS_MIN;
         let demand = Demand::new(&batch);
         let pushes_start = batch.pushes_start();
-        let record = batch.seal()?;
+        let record = Record { bytes: batch.seal()?, pushes_start, waiters, is_synced_early, logging };
         self.poison.check()?;
         if is_empty {
             return Ok(Some(self.applied()));
@@ -182,9 +202,9 @@ impl Shared {
         let mut is_relieved = false;
         let position = loop {
             self.make_room()?;
-            let bulk_bytes = self.warm(&record)?;
+            let bulk_bytes = self.warm(&record.bytes)?;
             let admit = || self.reserve.admit(self, demand, is_relieved);
-            match self.log_and_apply(&record, pushes_start, waiters, is_synced_early, &mut reads, admit)? {
+            match self.log_and_apply(&record, &mut reads, admit)? {
                 Attempt::Applied(position) => {
                     self.counters.bulk_bytes.fetch_add(bulk_bytes, Ordering::Relaxed);
                     break position;
@@ -209,13 +229,11 @@ impl Shared {
     /// Appends a record to the log and applies it, if there is memory for it and `admit` finds space on the disk.
     fn log_and_apply(
         &self,
-        record: &Bytes,
-        pushes_start: Option<usize>,
-        waiters: SyncWaiters,
-        is_synced_early: bool,
+        record: &Record,
         reads: &mut Option<ReadSet>,
         admit: impl FnOnce() -> Result<bool, StorageError>,
     ) -> Result<Attempt, StorageError> {
+        let Record { bytes: ref record, pushes_start, waiters, is_synced_early, logging } = *record;
         let _turn = self.appending.lock();
         if !self.has_room() {
             return Ok(Attempt::NoMemory);
@@ -245,7 +263,8 @@ impl Shared {
 
         inline_budget::before_change()?;
         let precision = if self.keeps_history() { TimePrecision::Exact } else { TimePrecision::Coarse };
-        let stored = stored_part(record);
+        let is_unlogged = logging == Logging::IfRead && !self.keeps_history();
+        let stored = if is_unlogged { Some(empty_record()) } else { stored_part(record) };
         let stored = stored.as_ref().unwrap_or(record);
         let appended = self.log.append(stored, precision);
         self.failures.append.note(&appended);
@@ -264,6 +283,11 @@ impl Shared {
         // The record is logged but could not be applied. Only a restart can resolve this.
         state.apply(position, record).map_err(|error| self.poison.set(error))?;
         self.note_applied(&state, stored.len() as u64, 1);
+        if is_unlogged {
+            // Checkpoints write such batches while the next ones arrive, so that few remain at the end.
+            self.counters.bulk_bytes.fetch_add(record.len() as u64, Ordering::Relaxed);
+            self.counters.unlogged.store(position.0, Ordering::Release);
+        }
         self.reserve.spend(stored.len() as u64 + state.dirty_bytes.saturating_sub(dirty_before));
         if is_long {
             *self.before_apply.lock() = None;
@@ -482,6 +506,13 @@ impl Shared {
         result
     }
 
+    /// Writes a checkpoint, unless the last one has all batches that are not in the log.
+    pub(crate) fn persist_unlogged(&self) -> Result<(), StorageError> {
+        let unlogged = self.counters.unlogged.load(Ordering::Acquire);
+        let is_stored = self.checkpointer.try_lock().is_some_and(|it| it.superblock.position.0 >= unlogged);
+        if unlogged == 0 || is_stored { Ok(()) } else { self.checkpoint() }
+    }
+
     /// Writes a background checkpoint, which is throttled under load.
     pub(crate) fn paced_checkpoint(&self) -> Result<(), StorageError> {
         let mut checkpointer = self.checkpointer.lock();
@@ -534,9 +565,13 @@ impl Shared {
 
     /// Keeps more of the log from now on, also after restarts.
     pub(crate) fn keep_history(&self) -> Result<(), StorageError> {
+        // A batch that has decided to pass the log by is applied before a backup takes its snapshot.
+        let turn = self.appending.lock();
         if self.keeps_history.swap(true, Ordering::AcqRel) {
             return Ok(());
         }
+        drop(turn);
+
         // A full disk must not prevent a backup. The next checkpoint stores the setting.
         self.checkpoint().or_else(|error| if error.is_full() { Ok(()) } else { Err(error) })
     }

@@ -336,9 +336,14 @@ impl Writer<'_> {
         while !self.is_overfull(leaf.bytes())
             && let Some((key, value)) = run.next_put(last, end)
         {
-            let value = self.value_of(value);
             // Ascending keys often belong side by side.
             let next = at + 1;
+            if next == leaf.count() && leaf.push(key, value) {
+                (added, at, last) = (added + 1, next, key);
+                continue;
+            }
+
+            let value = self.value_of(run.shared(value));
             let is_next = next >= leaf.count() || leaf.compare(next, key) == Ordering::Greater;
             let found = if is_next { Err(next) } else { leaf.search(key) };
             let (is_new, index) = self.set(leaf, found, key, value);

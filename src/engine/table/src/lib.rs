@@ -58,10 +58,9 @@
 //! 4. After a conflict, the query runs again on a new fork. For a transaction of several queries, all of them are
 //!    replayed, and must give the same answers (`docs/decisions/023-transactions-on-forks.md`).
 //!
-//! # A repeated scan
+//! # A long scan
 //!
-//! 1. A long scan asks its `Program` which fields it can use as columns. `table::columns` admits fields that were
-//!    scanned before.
+//! 1. It asks its `Program` which fields it can use as columns.
 //! 2. For each group of leaves, the scan compares the identities of the leaves in its snapshot (`storage::leaf_list`)
 //!    with those of the cached chunks. It builds new chunks from the rows that are shared and the documents that are
 //!    not.
@@ -146,7 +145,7 @@ pub use index_method::{
     IndexReader, IndexValue, StoredEntry,
 };
 pub use layout::{ExpiryLayout, IndexLayout, TableLayout, TableLayouts};
-pub use local::{Attempted, CommitLocks, Precedence, Turn, repeat_after_conflicts};
+pub use local::{Attempted, BulkLoad, CommitLocks, Precedence, Turn, repeat_after_conflicts};
 pub use local::{ChangeLog, ChangeLogExtent, ChangeLogSnapshot, LoggedChanges};
 pub use local::{Classifier, FieldCensus, FieldKinds, VALUE_KINDS};
 pub use local::{CommitHook, Deferrals, NestedStatement, RebaseError, RowLock, RowModes};

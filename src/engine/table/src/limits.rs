@@ -2,6 +2,8 @@
 
 /// Maximum number of documents that a write changes in one storage batch.
 pub const WRITE_CHUNK_ROWS_MAX: usize = 512;
+/// The same for a load, for which no other writer waits.
+pub const LOAD_CHUNK_ROWS_MAX: usize = 2048;
 /// Size of documents in bytes after which a write begins another storage batch.
 pub const WRITE_CHUNK_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Maximum size of the documents and index entries that a transaction writes, in bytes.

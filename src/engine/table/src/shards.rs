@@ -280,6 +280,10 @@ pub trait Tables: Send + Sync {
         computed: Option<ComputedFields<'_>>,
     ) -> Result<Option<RefusedRow>, TableError>;
 
+    /// Stores the rest of a load. Afterwards, its rows are as durable as the next record of the log will be. Returns the
+    /// error of a duplicate that no write has refused. The table must be dropped then, and after an error.
+    fn finish_load(&self, load: &crate::BulkLoad) -> Result<Option<RefusedRow>, TableError>;
+
     /// Makes the replica tables writable. Only the first call has an effect.
     fn set_outbox(&self, outbox: Arc<dyn Outbox>);
 

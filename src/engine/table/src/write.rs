@@ -34,6 +34,8 @@ pub struct WriteOp {
     pub revision: Option<u64>,
     /// The checks that the writer evaluates in place of the table.
     pub own_checks: Option<Arc<dyn OwnChecks>>,
+    /// The load that it is a part of. Only for inserts without a transaction, whose conflicts are errors.
+    pub load: Option<Arc<crate::BulkLoad>>,
 }
 
 /// The code of users that a write bypasses. Nothing bypasses a constraint.

@@ -104,6 +104,23 @@ impl Transport {
         .await
     }
 
+    /// Reads what the client has sent, without waiting, unless the input has this size already.
+    pub(crate) async fn read_arrived(&mut self, bytes_max: usize) {
+        poll_fn(|context| {
+            self.read_ahead(bytes_max, context);
+            Poll::Ready(())
+        })
+        .await;
+    }
+
+    /// The content of the next message, if that has been read and is CopyData.
+    pub(crate) fn take_copy_data(&mut self, bytes_max: usize) -> Outcome<Option<BytesMut>> {
+        if self.input.first() != Some(&b'd') {
+            return Ok(None);
+        }
+        Ok(Frame::take(&mut self.input, bytes_max).map_err(Failure::Fatal)?.map(|frame| frame.body))
+    }
+
     /// Whether the replies must be sent before more are added.
     pub(crate) fn is_full(&self) -> bool {
         self.output.bytes.len() >= SEND_BYTES

@@ -260,6 +260,7 @@ impl OwnedRows {
             rules: None,
             revision: None,
             own_checks: None,
+            load: None,
         }
     }
 

@@ -7,6 +7,11 @@ use photondb_sql_value::{Kind, Type, Value};
 const COMMANDS: [&str; 4] = ["select", "insert", "update", "delete"];
 /// With these words, equal expressions must be recognized, or the statement is not about one row anyway.
 const REFUSED_WORDS: [&str; 8] = ["group", "order", "distinct", "over", "join", "conflict", "case", "select"];
+/// For fewer rows, a syntax tree costs little.
+const ROWS_MIN: usize = 16;
+/// Larger statements are left to the parser, which has the limits.
+const ROW_VALUES_MAX: usize = 500_000;
+const COLUMNS_MAX: usize = 1600;
 
 /// A statement with parameters in place of literals.
 pub struct TemplateText {
@@ -55,6 +60,124 @@ pub fn extract(text: &str) -> Option<TemplateText> {
         rest = after;
     }
     (!template.values.is_empty()).then_some(template)
+}
+
+/// The same for `INSERT ... VALUES` with many rows of nothing but literals. The values are those of all rows, and the text has
+/// one set of parameters for them. It has their row twice, so that it is bound like a statement with several rows.
+pub fn extract_rows(text: &str) -> Option<TemplateText> {
+    let (head, mut rest) = split_after_values(text)?;
+    let mut kinds = Vec::new();
+    let mut literals = Vec::new();
+    loop {
+        let start = literals.len();
+        rest = read_row(rest, &mut literals)?;
+        let row = &literals[start..];
+        if start == 0 {
+            kinds = vec![None; row.len()];
+        }
+        if row.len() != kinds.len() || literals.len() > ROW_VALUES_MAX {
+            return None;
+        }
+        for (common, literal) in kinds.iter_mut().zip(row) {
+            *common = match (*common, literal) {
+                (None, Some((kind, _))) => Some(*kind),
+                (Some(common), Some((kind, _))) => Some(common_kind(common, *kind)?),
+                (common, None) => common,
+            };
+        }
+
+        match rest.trim_ascii_start() {
+            "" => break,
+            more => rest = more.strip_prefix(',')?,
+        }
+    }
+    if literals.len() < ROWS_MIN * kinds.len() || kinds.len() > COLUMNS_MAX {
+        return None;
+    }
+
+    let types: Vec<_> = kinds.into_iter().map(|kind| Type::new(kind.unwrap_or(Kind::Unknown))).collect();
+    let value = |(literal, ty): (RowLiteral<'_>, &Type)| match (literal, ty.kind) {
+        (None, _) => Some(Value::Null),
+        (Some((_, token)), Kind::Int4 | Kind::Int8) => token.parse().ok().map(Value::Int),
+        (Some((_, token)), _) if token.contains('\'') => Some(Value::text(&token.replace("''", "'"))),
+        (Some((_, token)), _) => Some(Value::text(token)),
+    };
+    let values = literals.into_iter().zip(types.iter().cycle()).map(value).collect::<Option<_>>()?;
+    let row = (1..=types.len()).map(|number| format!("${number}")).collect::<Vec<_>>().join(", ");
+    Some(TemplateText { text: format!("{head} ({row}), ({row})"), types, values })
+}
+
+/// The kind and the text of a literal, without the quotes around it. `None` for `NULL`.
+type RowLiteral<'a> = Option<(Kind, &'a str)>;
+
+/// Splits an `INSERT` that has only names before its `VALUES`.
+fn split_after_values(text: &str) -> Option<(&str, &str)> {
+    let mut rest = text.get(.."insert".len())?.eq_ignore_ascii_case("insert").then_some(text)?;
+    let mut depth = 0;
+    while !rest.is_empty() {
+        let (token, after) = rest.split_at_checked(token_length(rest.as_bytes())?)?;
+        let is_one_of = |words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(token));
+        if is_one_of(&["values"]) {
+            return (depth == 0).then(|| text.split_at(text.len() - after.len()));
+        }
+        if is_one_of(&["select", "with", "table"]) || token.starts_with('\'') {
+            return None;
+        }
+        depth += i32::from(token == "(") - i32::from(token == ")");
+        rest = after;
+    }
+    None
+}
+
+/// Adds the literals of a row in parentheses, and returns what follows it.
+fn read_row<'a>(text: &'a str, literals: &mut Vec<RowLiteral<'a>>) -> Option<&'a str> {
+    let mut rest = text.trim_ascii_start().strip_prefix('(')?;
+    while literals.len() <= ROW_VALUES_MAX {
+        let (literal, after) = read_literal(rest.trim_ascii_start())?;
+        literals.push(literal);
+        match after.trim_ascii_start().split_at_checked(1)? {
+            (",", after) => rest = after,
+            (")", after) => return Some(after),
+            _ => break,
+        }
+    }
+    None
+}
+
+fn read_literal(text: &str) -> Option<(RowLiteral<'_>, &str)> {
+    if let Some(inner) = text.strip_prefix('\'') {
+        let mut length = inner.find('\'')?;
+        while let Some(more) = inner[length + 1..].strip_prefix('\'') {
+            length += 2 + more.find('\'')?;
+        }
+        let string = Some(&inner[..length]).filter(|string| !string.contains('\0'))?;
+        return Some((Some((Kind::Unknown, string)), &inner[length + 1..]));
+    }
+
+    let is_in_token = |byte: &u8| byte.is_ascii_alphanumeric() || b".-".contains(byte);
+    let (token, after) = text.split_at(text.bytes().take_while(is_in_token).count());
+    let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
+    let magnitude = token.strip_prefix('-').unwrap_or(token);
+    let kind = match token.parse::<i64>() {
+        Ok(number) if i32::try_from(number).is_ok() => Kind::Int4,
+        Ok(_) => Kind::Int8,
+        _ if magnitude.splitn(2, '.').all(is_digits) => Kind::Numeric,
+        _ if token.eq_ignore_ascii_case("true") || token.eq_ignore_ascii_case("false") => Kind::Bool,
+        _ => return token.eq_ignore_ascii_case("null").then_some((None, after)),
+    };
+    Some((Some((kind, token)), after))
+}
+
+/// A kind for the literals of one column, from which each is assigned as from its own.
+fn common_kind(left: Kind, right: Kind) -> Option<Kind> {
+    match (left, right) {
+        _ if left == right => Some(left),
+        (Kind::Int4 | Kind::Int8, Kind::Int4 | Kind::Int8) => Some(Kind::Int8),
+        (Kind::Int4 | Kind::Int8, Kind::Numeric) | (Kind::Numeric, Kind::Int4 | Kind::Int8) => {
+            Some(Kind::Numeric)
+        }
+        _ => None,
+    }
 }
 
 fn token_length(text: &[u8]) -> Option<usize> {

@@ -40,7 +40,7 @@ mod violations;
 
 use photondb_catalog::namespaces;
 
-pub use change::ViewRows;
+pub use change::{ViewRows, bulk_load};
 pub use dependents::notes_in_schema;
 pub use describe::{HIDDEN_KEY, describe, needs_sample, table_oid};
 pub use draft::mentions;

@@ -94,7 +94,7 @@ pub(crate) enum Work {
     Recall(IdempotencyKey),
     /// Checks that the rest of a result may still be fetched. It has the `text` of the first response.
     CheckAccess(String),
-    /// Applies the markers of the transaction, which may release locks.
+    /// Applies the markers of the transaction, which may release locks. It also ends a `COPY`.
     ApplyMarkers,
     /// Creates the registration that the request names.
     Register,

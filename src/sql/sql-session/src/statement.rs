@@ -9,7 +9,7 @@ use photondb_sql_plan::ast::{self, Visit, Visitor};
 use photondb_sql_plan::template::{self, TemplateText};
 use photondb_sql_plan::{Administration, Command, CopyOption, Syntax, table_name, with_double_quotes};
 use photondb_sql_value::budget::{Reservation, hold, measure};
-use photondb_sql_value::{Result, Type, Value, parse_bool};
+use photondb_sql_value::{Error, Result, Type, Value, parse_bool};
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 use sqlparser::dialect::PostgreSqlDialect;
@@ -65,6 +65,15 @@ pub(crate) struct Template {
     pub(crate) statement: Statement,
     pub(crate) types: Arc<[Type]>,
     pub(crate) values: Vec<Value>,
+    /// The other statement with the literals in its tree, once that was needed.
+    exact: OnceLock<Statement>,
+}
+
+impl Template {
+    /// Whether it has values for many rows of an `INSERT`, which all use the same parameters.
+    pub(crate) fn has_rows(&self) -> bool {
+        self.values.len() > self.types.len()
+    }
 }
 
 /// What a statement does to rows. It follows from the syntax, so a server without tables knows where to send it.
@@ -215,19 +224,38 @@ impl Statement {
 
     /// Parses statements that are separated by semicolons.
     pub(crate) fn parse(text: &str) -> Result<Vec<Self>> {
-        Self::from_template(text).map_or_else(|| Self::parse_tree(text), |statement| Ok(vec![statement]))
+        let own = text.trim_ascii().trim_end_matches(';');
+        let template = if text.len() <= INLINE_TEXT_BYTES_MAX {
+            Self::from_template(own, template::extract(own))
+        } else {
+            Self::from_rows(text, own)?
+        };
+        template.map_or_else(|| Self::parse_tree(text), |statement| Ok(vec![statement]))
     }
 
-    fn from_template(text: &str) -> Option<Self> {
-        let own = (text.len() <= INLINE_TEXT_BYTES_MAX).then(|| text.trim_ascii().trim_end_matches(';'))?;
-        let TemplateText { text, types, values } = template::extract(own)?;
+    /// A long `INSERT` of literals, whose syntax tree would cost more than storing its rows. `own` is its part of `text`.
+    fn from_rows(text: &str, own: &str) -> Result<Option<Self>> {
+        let Some(rows) = template::extract_rows(own) else { return Ok(None) };
+        let bytes = rows.values.iter().map(Value::size_bytes).sum();
+        let reservation = hold(bytes)?.map(Arc::new);
+        let Some(mut statement) = Self::from_template(own, Some(rows)) else { return Ok(None) };
+        if let Some(parsed) = Arc::get_mut(&mut statement.0) {
+            parsed.offset = text.len() - text.trim_ascii_start().len();
+            parsed.memory = TreeMemory { bytes, reservation };
+        }
+        Ok(Some(statement))
+    }
+
+    fn from_template(own: &str, template: Option<TemplateText>) -> Option<Self> {
+        let TemplateText { text, types, values } = template?;
         let statement = Self::parse_tree(&text)
             .ok()?
             .pop()
             .filter(|statement| matches!(statement.syntax(), Syntax::Data(_)))?;
         let effects = statement.effects();
         let memory = statement.0.memory.clone();
-        let form = Form::Template(Template { statement, types: types.into(), values });
+        let form =
+            Form::Template(Template { statement, types: types.into(), values, exact: OnceLock::new() });
         Some(Self(Arc::new(Parsed {
             text: own.to_owned(),
             offset: 0,
@@ -238,7 +266,21 @@ impl Statement {
         })))
     }
 
-    /// The same with the literals in the syntax trees.
+    /// This statement with the literals in its syntax tree.
+    pub(crate) fn exact(&self) -> Result<Self> {
+        let Some(template) = self.template() else { return Ok(self.clone()) };
+        if let Some(known) = template.exact.get() {
+            return Ok(known.clone());
+        }
+
+        let exact = Self::parse_tree(self.text())?
+            .pop()
+            .ok_or_else(|| Error::internal("a template has no statement"))?;
+        // The cache of statements has the short ones, and counts their memory.
+        Ok(if template.has_rows() { template.exact.get_or_init(|| exact).clone() } else { exact })
+    }
+
+    /// Parses statements, with the literals in the syntax trees.
     pub(crate) fn parse_tree(text: &str) -> Result<Vec<Self>> {
         if let Some(known) = Self::cached(text) {
             return Ok(vec![known]);

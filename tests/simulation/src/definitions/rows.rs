@@ -68,6 +68,7 @@ fn write(table: TableId, kind: WriteKind) -> WriteOp {
         rules: None,
         revision: None,
         own_checks: None,
+        load: None,
     }
 }
 

@@ -480,6 +480,7 @@ pub fn insertion(table: TableId, id: i32) -> WriteOp {
         rules: None,
         revision: None,
         own_checks: None,
+        load: None,
     }
 }
 

@@ -60,6 +60,25 @@ impl ColumnBuilder {
         }
     }
 
+    /// The same for each of some documents.
+    pub fn push_fields(&mut self, documents: &[DatumRef<'_>], path: &[FieldLookup]) {
+        if let Some(first) = path.first() {
+            first.touch(documents);
+        }
+        for document in documents {
+            // Most scanned fields are numbers at the top level, and these are read without a view.
+            if let ([field], DatumRef::Object(object)) = (path, document)
+                && self.tags.last() == Some(&Tag::Number)
+                && object.pseudo_type().is_none()
+                && let Some(number) = field.number_of(*object)
+            {
+                self.push_number(number);
+            } else {
+                self.push_field(*document, path);
+            }
+        }
+    }
+
     /// Appends a value.
     pub fn push(&mut self, value: DatumRef<'_>) {
         match value {

@@ -55,6 +55,13 @@ pub fn encode_primary_in(datum: &Datum, has_long_keys: impl FnOnce() -> bool) ->
     encode_primary_bound(datum)
 }
 
+/// Appends the primary key of a document, if it is valid and within RethinkDB's limit. Otherwise, anything is appended.
+#[inline]
+pub fn append_primary(value: DatumRef<'_>, out: &mut Vec<u8>) -> Option<()> {
+    counted_bytes(value, PRIMARY_KEY_BYTES_MAX + 1)?;
+    encode(value, PRIMARY, out).ok()
+}
+
 #[cold]
 fn long_primary(datum: &Datum, is_allowed: bool) -> Result<Bytes, KeyError> {
     let value = datum.view();

@@ -29,8 +29,8 @@ mod error;
 pub use self::bytes::{split_secondary, successor};
 pub use decode::{decode, decode_prefix, encoded_len};
 pub use encode::{
-    SecondaryKey, encode_into, encode_long_primary, encode_primary, encode_primary_bound, encode_primary_in,
-    encode_secondary, encode_secondary_before, encode_secondary_bound,
+    SecondaryKey, append_primary, encode_into, encode_long_primary, encode_primary, encode_primary_bound,
+    encode_primary_in, encode_secondary, encode_secondary_before, encode_secondary_bound,
 };
 pub use error::KeyError;
 

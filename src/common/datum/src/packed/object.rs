@@ -119,6 +119,14 @@ impl<'a> PackedObject<'a> {
         if offset < self.names() { None } else { number(self.bytes.get(offset..)?) }
     }
 
+    /// The first byte of the value at an index, or any byte if there is none.
+    #[inline]
+    pub(crate) fn touch(self, index: usize) -> u8 {
+        let width = self.header.width;
+        let offset = width.word(self.bytes, self.header.table() + index * width.bytes()).unwrap_or(0);
+        self.bytes.get(offset).copied().unwrap_or(0)
+    }
+
     /// Offset of the value at an index. For an index equal to the length, the end of the values.
     /// `None` if a value cannot be there.
     #[inline]

@@ -125,6 +125,12 @@ impl Writer {
         self.buffer
     }
 
+    /// The written bytes, so far.
+    #[inline]
+    pub(super) fn written(&self) -> &[u8] {
+        &self.buffer
+    }
+
     /// A copy of the written bytes.
     pub(crate) fn copy_bytes(&self) -> Bytes {
         Bytes::copy_from_slice(&self.buffer)

@@ -48,6 +48,7 @@ fn a_write_to_a_paused_table_is_reported_and_can_be_cancelled() {
         rules: None,
         revision: None,
         own_checks: None,
+        load: None,
     };
 
     let pause = server.shards.pause_writes(&[table]);

@@ -29,6 +29,25 @@ impl Leaf {
         self.note_change();
     }
 
+    /// Adds an entry after all others, if it has a short value and the prefix of the leaf. Returns whether it does.
+    #[inline]
+    pub(crate) fn push(&mut self, key: &[u8], value: &[u8]) -> bool {
+        let suffix = if self.prefix.is_empty() { Some(key) } else { key.strip_prefix(&*self.prefix) };
+        let Some(suffix) = suffix else { return false };
+        if value.len() >= KEPT_BYTES_MIN {
+            return false;
+        }
+
+        let head = self.head_of(suffix);
+        let at = self.cells.len();
+        reserve(&mut self.cells, suffix.len() + value.len(), NODE_BYTES_MAX);
+        self.cells.extend_from_slice(suffix);
+        self.cells.extend_from_slice(value);
+        reserve(&mut self.places, 1, usize::MAX);
+        self.places.push(Place { key: at as u16, value: (at + suffix.len()) as u16, head });
+        true
+    }
+
     /// Replaces the value of an entry. Returns the former value if it was stored outside the cell.
     pub(crate) fn replace(&mut self, index: usize, value: Value) -> Option<Value> {
         let old = self.take_outside(index);

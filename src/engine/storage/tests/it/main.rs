@@ -11,3 +11,4 @@ mod long_batches;
 mod memory_trees;
 mod missing_log;
 mod model;
+mod unlogged;

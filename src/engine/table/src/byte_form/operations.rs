@@ -117,6 +117,7 @@ impl ByteForm for WriteOp {
             rules: None,
             revision: None,
             own_checks: None,
+            load: None,
         } = self
         else {
             return None;
@@ -144,6 +145,7 @@ impl ByteForm for WriteOp {
             rules: None,
             revision: None,
             own_checks: None,
+            load: None,
         })
     }
 }

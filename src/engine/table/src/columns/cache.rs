@@ -67,8 +67,19 @@ pub(super) struct FieldId(u64);
 /// The permission of a scan to use and to build chunks.
 pub(super) struct Admission {
     pub(super) fields: Vec<FieldId>,
-    /// Whether the previous scans of these fields have read only a few documents.
-    pub(super) is_warm: bool,
+    /// The least of its fields'.
+    pub(super) warmth: Warmth,
+}
+
+/// What the last long scan of a field has found.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Warmth {
+    /// There was none.
+    Unscanned,
+    /// It has read many documents.
+    Cold,
+    /// It has read only a few.
+    Warm,
 }
 
 #[derive(Default)]
@@ -88,7 +99,7 @@ struct State {
 struct Field {
     id: FieldId,
     last_scan: u64,
-    is_warm: bool,
+    warmth: Warmth,
 }
 
 struct Entry {
@@ -115,8 +126,8 @@ impl ColumnCache {
         self.adjust_loan(&mut state);
     }
 
-    /// Admits a scan if each of its fields has been scanned before.
-    pub(super) fn admit(&self, tree: TreeId, paths: &[FieldPath]) -> Option<Admission> {
+    /// Begins a scan of some fields.
+    pub(super) fn admit(&self, tree: TreeId, paths: &[FieldPath]) -> Admission {
         let bytes_max =
             self.options.bytes_max.unwrap_or_else(|| match self.engine.statistics().cache_bytes_max {
                 0 => IN_MEMORY_BYTES_MAX,
@@ -129,36 +140,32 @@ impl ColumnCache {
             state.evict_before(u64::MAX);
             self.adjust_loan(&mut state);
         }
-        let mut admission = Admission { fields: Vec::new(), is_warm: true };
+        let mut admission = Admission { fields: Vec::new(), warmth: Warmth::Warm };
         for path in paths {
-            let field = state.fields.get(&(tree, path.clone()))?;
+            let field = state.field(tree, path);
             admission.fields.push(field.id);
-            admission.is_warm &= field.is_warm;
+            admission.warmth = admission.warmth.min(field.warmth);
         }
-        Some(admission)
+
+        while state.fields.len() > FIELDS_MAX {
+            let age = |field: &Field| (field.warmth != Warmth::Unscanned, field.last_scan);
+            let oldest = state.fields.values().map(age).min();
+            state.remove_fields(|_, field| Some(age(field)) == oldest);
+            self.adjust_loan(&mut state);
+        }
+        admission
     }
 
     /// Records a long scan that has ended.
-    pub(super) fn note_scan(&self, tree: TreeId, paths: &[FieldPath], rows_served: u64, is_warm: bool) {
+    pub(super) fn note_scan(&self, tree: TreeId, paths: &[FieldPath], rows_served: u64, warmth: Warmth) {
         let state = &mut *self.state.lock();
         state.scans += 1;
         state.statistics.rows_served += rows_served;
         for path in paths {
-            // A name may share the memory of its whole query.
-            let path = path.iter().map(|name| Text::from(name.as_str().to_owned())).collect();
-            let field = state.fields.entry((tree, path)).or_insert_with(|| {
-                state.next_id += 1;
-                let id = FieldId(state.next_id);
-                state.chunks.insert(id, HashMap::new());
-                Field { id, last_scan: 0, is_warm }
-            });
-            *field = Field { id: field.id, last_scan: state.scans, is_warm };
+            if let Some(field) = state.fields.get_mut(&(tree, path.clone())) {
+                *field = Field { id: field.id, last_scan: state.scans, warmth };
+            }
         }
-        while state.fields.len() > FIELDS_MAX {
-            let oldest = state.fields.values().map(|field| field.last_scan).min();
-            state.remove_fields(|_, field| Some(field.last_scan) == oldest);
-        }
-        self.adjust_loan(state);
     }
 
     /// Any version of the chunk of each field for a group.
@@ -206,6 +213,21 @@ impl ColumnCache {
 }
 
 impl State {
+    /// Finds a field, or adds it.
+    fn field(&mut self, tree: TreeId, path: &FieldPath) -> &Field {
+        let key = (tree, path.clone());
+        if !self.fields.contains_key(&key) {
+            self.next_id += 1;
+            let id = FieldId(self.next_id);
+            self.chunks.insert(id, HashMap::new());
+
+            // A name may share the memory of its whole query.
+            let path = path.iter().map(|name| Text::from(name.as_str().to_owned())).collect();
+            self.fields.insert((tree, path), Field { id, last_scan: self.scans, warmth: Warmth::Unscanned });
+        }
+        &self.fields[&key]
+    }
+
     fn make_room(&mut self, bytes: usize) -> bool {
         if self.statistics.bytes + bytes > self.bytes_max && self.last_eviction < self.scans {
             self.last_eviction = self.scans;

@@ -44,11 +44,11 @@ impl Draft<'_> {
 }
 
 /// Builds a chunk for each field, reusing another version if there is one. Reads each document at most once, after
-/// `may_read` has allowed it. `None` if a document cannot be read: the scan reports that if it gets there.
+/// `may_read` has allowed that for some. `None` if a document cannot be read: the scan reports that if it gets there.
 pub(super) fn build(
     group: &mut LeafGroup,
     fields: &[(&FieldPath, Option<&Chunk>)],
-    mut may_read: impl FnMut() -> bool,
+    mut may_read: impl FnMut(usize) -> bool,
 ) -> Option<Vec<Chunk>> {
     let leaves = group.leaves();
     let rows = group.count();
@@ -61,14 +61,34 @@ pub(super) fn build(
     let chunk = |column| Chunk { leaves: Arc::clone(&leaves), column };
     let mut cold = ColdColumns::default();
     while let Some(next) = drafts.iter_mut().map(Draft::advance).min().filter(|next| *next < rows) {
-        if !may_read() {
-            return None;
-        }
         if let Some((columns, row)) = cold.get(next) {
+            if !may_read(1) {
+                return None;
+            }
             let waiting = drafts.iter_mut().zip(columns).filter(|(draft, _)| draft.builder.rows() == next);
             waiting.for_each(|(draft, column)| draft.builder.push_row(column, row));
             continue;
         }
+
+        // Up to there, the same drafts need each document.
+        let end_of = |draft: &mut Draft<'_>| match draft.builder.rows() {
+            own if own == next => draft.next_shared().unwrap_or(rows),
+            later => later,
+        };
+        let end = drafts.iter_mut().map(end_of).min()?;
+        let values = group.values(next..end).ok()?;
+        let mut documents = Vec::with_capacity(values.len());
+        documents.extend(values.iter().map_while(|stored| packed::view(stored).ok()));
+        if !may_read(documents.len().max(1)) {
+            return None;
+        }
+        if !documents.is_empty() {
+            let waiting = drafts.iter_mut().filter(|draft| draft.builder.rows() == next);
+            waiting.for_each(|draft| draft.builder.push_fields(&documents, &draft.path));
+            continue;
+        }
+
+        // The next value is a stub, or is stored outside its leaf.
         let stored = group.value(next).ok()?.bytes;
         if is_cold(stored) {
             let end = drafts.iter_mut().map(|draft| draft.next_shared().unwrap_or(rows)).max()?;

@@ -1,6 +1,6 @@
 //! The values of cold documents for chunks, from only the needed columns of their files.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use photondb_datum::column::Column;
 use photondb_storage::cold::{ColdPlace, reshapings};
@@ -20,6 +20,37 @@ pub(super) struct ColdColumns {
     files: Vec<Vec<Column<'static>>>,
 }
 
+/// A file, and the reshapings that its values lack.
+type Source = (u32, Option<RangeInclusive<u32>>);
+
+/// The rows that are needed of each source. Files are sorted by key, so these ascend.
+#[derive(Default)]
+struct WantedRows {
+    rows: Vec<(Source, Vec<u32>)>,
+    indexes: FxHashMap<Source, usize>,
+    /// The index of the source of the last row, which is nearly always that of the next one.
+    last: usize,
+}
+
+impl WantedRows {
+    /// Adds the row of a cold stub, and returns the index of its source and its place among the rows of that.
+    #[inline]
+    fn add(&mut self, stored: &[u8]) -> Option<(u32, u32)> {
+        let place = ColdPlace::of(stored)?;
+        let source = (place.file, reshapings(stored));
+        if self.rows.get(self.last).is_none_or(|(last, _)| *last != source) {
+            self.last = *self.indexes.entry(source).or_insert_with_key(|source| {
+                self.rows.push((source.clone(), Vec::new()));
+                self.rows.len() - 1
+            });
+        }
+
+        let rows = &mut self.rows[self.last].1;
+        rows.push(place.row);
+        Some((self.last as u32, rows.len() as u32 - 1))
+    }
+}
+
 impl ColdColumns {
     pub(super) fn read(
         group: &mut LeafGroup,
@@ -28,24 +59,22 @@ impl ColdColumns {
     ) -> Result<Self, StorageError> {
         let start = positions.start;
         let mut places = Vec::with_capacity(positions.len());
-        // Files are sorted by key, so the rows of each ascend.
-        let mut wanted = Vec::<(_, Vec<u32>)>::new();
-        let mut indexes = FxHashMap::default();
-        for position in positions {
-            let stored = group.value(position)?.bytes;
-            places.push(ColdPlace::of(stored).map(|place| {
-                let index = *indexes.entry((place.file, reshapings(stored))).or_insert_with_key(|source| {
-                    wanted.push((source.clone(), Vec::new()));
-                    wanted.len() - 1
-                });
-                let rows = &mut wanted[index].1;
-                rows.push(place.row);
-                (index as u32, rows.len() as u32 - 1)
-            }));
+        let mut wanted = WantedRows::default();
+        let mut next = positions.start;
+        while next < positions.end {
+            let values = group.values(next..positions.end)?;
+            if values.is_empty() {
+                places.push(wanted.add(group.value(next)?.bytes));
+            } else {
+                places.extend(values.into_iter().map(|stored| wanted.add(stored)));
+            }
+            next = start + places.len();
         }
+
         let (snapshot, tree) = group.origin();
         let storages = Storages::of(&snapshot)?;
         let files = wanted
+            .rows
             .into_iter()
             .map(|(source, rows)| storages.read_columns(&snapshot, tree, source, &rows, fields));
         Ok(Self { start, places, files: files.collect::<Result<_, _>>()? })

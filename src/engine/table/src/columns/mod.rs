@@ -1,4 +1,4 @@
-//! The column cache: the fields that repeated scans use, side by side in memory.
+//! The column cache: the fields that long scans use, side by side in memory.
 //!
 //! A *chunk* has the values of one field for one [group of leaves](photondb_storage::LeafGroup), and the identities of
 //! these leaves. A scan compares them with the leaves of its own snapshot, and reads only those that differ. So every

@@ -13,7 +13,7 @@ use photondb_storage::{KeyRange, LeafGroup, LeafGroups, Snapshot, StorageError};
 
 use super::FieldPath;
 use super::batch::{BatchMeter, ColumnBatch, read_row};
-use super::cache::{Admission, ColumnCache};
+use super::cache::{Admission, ColumnCache, Warmth};
 use super::chunk::{self, Chunk};
 use crate::error::TableError;
 use crate::function::{Flow, Program, RowMachine, RowOrder};
@@ -23,7 +23,7 @@ use crate::read::Budget;
 
 /// A program receives at most so many rows at a time, so that its intermediate results stay in the processor's cache.
 const BATCH_ROWS_MAX: usize = 4096;
-/// A scan that returns rows builds nothing for its first rows, because its reader may need only a few.
+/// A scan builds nothing for its first rows if it may need only a few: it returns rows, or none of its kind was long yet.
 const UNBUILT_ROWS: usize = 256;
 /// So many cached rows take about a millisecond.
 const SHORT_READ_ROWS_MAX: u64 = 250_000;
@@ -39,8 +39,7 @@ pub(crate) struct ColumnRead {
     /// Those of the program, and then that of `values`.
     fields: Vec<FieldPath>,
     values: Option<ValueRange>,
-    /// `None` in the first scan of a field.
-    admission: Option<Admission>,
+    admission: Admission,
     /// Whether documents can be cold. Then columns are cheaper than documents, even if they are not cached.
     is_tiered: bool,
     returns_rows: bool,
@@ -56,7 +55,7 @@ pub(crate) struct ColumnScan {
     rows: usize,
     /// The lower bound of the last group whose chunks could not be built.
     failed_group: Option<Bytes>,
-    /// The chunks of the last group that was built for a tiered table, in case they have not fit into the cache.
+    /// The chunks of the last group that was built, in case they have not fit into the cache.
     last_built: Vec<Option<Arc<Chunk>>>,
 }
 
@@ -92,9 +91,6 @@ impl ColumnRead {
         let mut fields = Some(program.fields()).filter(|fields| !fields.is_empty())?;
         fields.extend(values.map(ValueRange::path));
         let is_tiered = has_cold_stubs(snapshot, tree).ok()?;
-        if is_tiered && cache.admit(tree, &fields).is_none() {
-            cache.note_scan(tree, &fields, 0, false);
-        }
         Some(Arc::new(Self {
             is_tiered,
             cache: Arc::clone(cache),
@@ -117,7 +113,8 @@ impl Drop for ColumnRead {
         let served = *self.rows_served.get_mut();
         if scanned >= self.cache.options.scan_rows_min {
             let is_warm = scanned.saturating_sub(served) * WARM_ROWS_PER_DOCUMENT <= scanned;
-            self.cache.note_scan(self.tree, &self.fields, served, is_warm);
+            let warmth = if is_warm { Warmth::Warm } else { Warmth::Cold };
+            self.cache.note_scan(self.tree, &self.fields, served, warmth);
         }
     }
 }
@@ -127,15 +124,23 @@ impl ColumnScan {
         Self { read, rows: 0, failed_group: None, last_built: Vec::new() }
     }
 
-    /// Whether it may use the cache. Otherwise, it only counts rows.
+    /// Whether it uses columns for its next rows. The first scan that returns rows must prove to be long, because most
+    /// such readers stop early.
     pub(crate) fn is_admitted(&self) -> bool {
-        self.read.admission.is_some()
+        let read = &*self.read;
+        let is_long = self.rows as u64 >= read.cache.options.scan_rows_min;
+        !read.returns_rows || read.is_tiered || read.admission.warmth != Warmth::Unscanned || is_long
+    }
+
+    fn may_build(&self) -> bool {
+        let read = &*self.read;
+        let is_expected_to_go_on = read.is_tiered || read.admission.warmth != Warmth::Unscanned;
+        self.rows >= UNBUILT_ROWS || is_expected_to_go_on && !read.returns_rows
     }
 
     /// Whether all parts together probably take less than a millisecond.
     pub(crate) fn is_short(&self) -> bool {
-        let is_warm = self.read.admission.as_ref().is_some_and(|admission| admission.is_warm);
-        is_warm && self.read.rows_total <= SHORT_READ_ROWS_MAX
+        self.read.admission.warmth == Warmth::Warm && self.read.rows_total <= SHORT_READ_ROWS_MAX
     }
 
     /// Number of rows after which a stream returns a batch.
@@ -193,7 +198,7 @@ impl ColumnScan {
             let Some(mut group) = groups.containing(next)? else { break };
             let first = group.positions().start;
             let mut rows = (next - first) as usize..group.count().min((end - first) as usize);
-            let may_build = !self.read.returns_rows || self.rows >= UNBUILT_ROWS;
+            let may_build = self.may_build();
             let (done, flow) = match self.chunks(&mut group, may_build, sink)? {
                 Some(chunks) => self.run_chunks(&chunks, &mut group, rows, sink)?,
                 None => {
@@ -227,7 +232,7 @@ impl ColumnScan {
         sink: &mut Sink<'_>,
     ) -> Result<Option<Vec<Arc<Chunk>>>, TableError> {
         let read = &*self.read;
-        let Some(admission) = &read.admission else { return Ok(None) };
+        let admission = &read.admission;
         let mut chunks = read.cache.get(&admission.fields, group.lower_bound());
         let is_stale =
             |field: &usize| chunks[*field].as_ref().is_none_or(|chunk| !group.has_leaves(&chunk.leaves));
@@ -244,17 +249,16 @@ impl ColumnScan {
         let fits = || {
             new_bytes == 0 || !read.is_cache_full.load(Ordering::Relaxed) && read.cache.make_room(new_bytes)
         };
-        if !may_build
-            || self.failed_group.as_ref() == Some(group.lower_bound())
-            || !(read.is_tiered || fits())
-        {
+        // Columns that are dropped again only pay if most documents are not needed afterwards.
+        let pays_once = read.is_tiered || !read.returns_rows;
+        if !may_build || self.failed_group.as_ref() == Some(group.lower_bound()) || !(pays_once || fits()) {
             return Ok(None);
         }
         inline_budget::before_waiting().map_err(StorageError::from)?;
         let sources: Vec<_> =
             stale.iter().map(|field| (&read.fields[*field], chunks[*field].as_deref())).collect();
-        let may_read = || {
-            sink.meter.documents += 1;
+        let may_read = |documents| {
+            sink.meter.documents += documents;
             !sink.machine.is_cancelled()
         };
         let Some(built) = chunk::build(group, &sources, may_read) else {
@@ -267,9 +271,7 @@ impl ColumnScan {
                 read.is_cache_full.store(true, Ordering::Relaxed);
             }
         }
-        if read.is_tiered {
-            self.last_built.clone_from(&chunks);
-        }
+        self.last_built.clone_from(&chunks);
         Ok(chunks.into_iter().collect())
     }
 

@@ -158,7 +158,10 @@ impl Effect {
     ) -> u64 {
         let mut due = NEVER_DUE;
         match &self.new {
-            Some(new) => batch.put(state.layout.tree, &self.key, packed::encode(new)),
+            Some(new) => match new.view().as_packed() {
+                Some(bytes) => batch.put(state.layout.tree, &self.key, bytes),
+                None => batch.put(state.layout.tree, &self.key, packed::encode(new)),
+            },
             None => batch.delete(state.layout.tree, &self.key),
         }
         for (index, sets) in state.indexes.iter().zip(&scratch.sets) {

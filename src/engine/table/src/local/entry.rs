@@ -202,6 +202,12 @@ impl FoundEntry {
         fits.then_some(Self { key, secondary, primary, truncated: truncated != 0 })
     }
 
+    /// The encoded primary key in a borrowed entry.
+    pub(crate) fn primary_in<'a>(key: &'a [u8], value: &[u8]) -> Option<&'a [u8]> {
+        let [s0, s1, p0, p1, _] = *value.first_chunk::<HEAD_BYTES>()?;
+        key.get(usize::from(u16::from_le_bytes([s0, s1]))..)?.get(..usize::from(u16::from_le_bytes([p0, p1])))
+    }
+
     /// Whether the entry belongs to the index and not to a document.
     pub(crate) fn is_of_index(&self) -> bool {
         self.primary == 0

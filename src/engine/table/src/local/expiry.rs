@@ -239,6 +239,7 @@ impl Expirer {
             rules: None,
             revision: None,
             own_checks: None,
+            load: None,
         };
         self.builder.record_stale(table)?;
         let summary = write::expire(self.engine.as_ref(), table, &op)?;

@@ -29,6 +29,10 @@ impl Tables for LocalShards {
         self.evaluator.as_ref()
     }
 
+    fn finish_load(&self, load: &crate::BulkLoad) -> Result<Option<RefusedRow>, TableError> {
+        self.complete_load(load)
+    }
+
     fn track_with(&self, tracker: Arc<Tracker>) {
         let is_first = self.context.tracker.set(tracker).is_ok();
         debug_assert!(is_first, "it is set once");

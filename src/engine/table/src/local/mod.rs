@@ -2,6 +2,7 @@
 
 mod branch;
 mod build;
+mod bulk_load;
 mod census;
 mod change_log;
 mod check;
@@ -43,6 +44,7 @@ mod seen;
 mod served;
 mod size_estimate;
 mod snapshots;
+mod sorter;
 mod storable;
 mod stream;
 mod stream_tables;
@@ -67,6 +69,7 @@ use photondb_storage::{Acknowledgement, Engine, KeyRange, Snapshot, StorageError
 
 use self::build::Builder;
 pub use self::build::{IndexChange, IndexUpkeep};
+pub use self::bulk_load::BulkLoad;
 pub use self::census::{Classifier, FieldCensus, FieldKinds, VALUE_KINDS};
 pub use self::change_log::{ChangeLog, ChangeLogExtent, ChangeLogSnapshot, LoggedChanges};
 pub use self::check::{TableProblem, TableReport, check_table};

@@ -1,6 +1,6 @@
 //! Checks of rows before they are stored, with RethinkDB's errors.
 
-use photondb_datum::{Datum, FieldLookup, Object, packed};
+use photondb_datum::{Datum, DatumRef, FieldLookup, Object, ObjectRef, packed};
 
 use super::storable;
 use crate::error::RowError;
@@ -73,7 +73,19 @@ pub(crate) fn to_stored(row: Datum) -> Result<Datum, RefusedRow> {
     } else {
         row
     };
-    let view = row.view();
+    check_packed(row.view())?;
+    Ok(row)
+}
+
+/// Whether [`to_stored`] would return a row as it is.
+#[inline]
+pub(crate) fn is_stored_form(row: ObjectRef<'_>) -> bool {
+    let view = DatumRef::Object(row);
+    row.pseudo_type().is_none() && !view.is_tree() && check_packed(view).is_ok()
+}
+
+#[inline]
+fn check_packed(view: DatumRef<'_>) -> Result<(), RefusedRow> {
     view.check_storable()?;
     storable::check(view)?;
     let bytes = view.packed_bytes();
@@ -81,7 +93,7 @@ pub(crate) fn to_stored(row: Datum) -> Result<Datum, RefusedRow> {
         let message = format!("Document too large ({bytes} bytes, the limit is {DOCUMENT_BYTES_MAX}).");
         return Err(RefusedRow::new(Violation::TooLarge, message));
     }
-    Ok(row)
+    Ok(())
 }
 
 /// The error for an insert whose primary key exists.

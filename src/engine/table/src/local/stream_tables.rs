@@ -59,6 +59,7 @@ impl LocalShards {
                 rules: None,
                 revision: None,
                 own_checks: None,
+                load: None,
             };
             write::expire(self.engine(), &table, &op)?;
         }

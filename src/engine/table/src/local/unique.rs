@@ -15,18 +15,22 @@ use std::sync::Arc;
 use bytes::Bytes;
 use photondb_base::{BrokenInvariant, TreeId, invariant};
 use photondb_datum::{Datum, json, key, packed, pseudo};
-use photondb_storage::{Direction, KeyRange, Snapshot, stub};
+use photondb_storage::{Direction, Engine, KeyRange, Snapshot, stub};
 use rustc_hash::{FxHashSet, FxHasher};
 
 use super::entry::{Entry, FoundEntry, values_with_key};
 use super::latch::{LatchSet, Latches};
+use super::malformed;
 use super::table::{BuildFailure, OpenIndex};
+use super::walk::RangeWalk;
 use crate::declarations::written_digits::spelled_key;
 use crate::error::{RowError, TableError};
 use crate::violation::{DuplicateKey, RefusedRow, Violation};
 
 /// Maximum number of characters of a value or key in a message.
 const SHOWN_CHARACTERS_MAX: usize = 200;
+/// So many entries of a whole index are checked in one snapshot.
+const CHECKED_ENTRIES_MAX: usize = 4096;
 
 /// A value of a unique index, by its hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -139,6 +143,32 @@ pub(crate) fn duplicate(
         return Ok(Some(Duplicate { value: spelled_key(document, &value), primary: primary.clone(), other }));
     }
     Ok(None)
+}
+
+/// Searches an index that got its entries without checks. Equal entries may be truncated, outdated, or belong to one
+/// document, so `confirm` decides, given the key of a document. An error of `check_wanted` ends the search.
+pub(crate) fn find_duplicate(
+    engine: &dyn Engine,
+    tree: TreeId,
+    check_wanted: impl Fn() -> Result<(), TableError>,
+    mut confirm: impl FnMut(Bytes) -> Result<Option<Duplicate>, TableError>,
+) -> Result<Option<Duplicate>, TableError> {
+    let mut walk = RangeWalk::new(tree, KeyRange::all(), Direction::Forward);
+    let mut previous = None;
+    loop {
+        check_wanted()?;
+        let snapshot = engine.snapshot();
+        for _ in 0..CHECKED_ENTRIES_MAX {
+            let Some((key, value)) = walk.next(&snapshot)? else { return Ok(None) };
+            let entry = FoundEntry::parse(key, &value).ok_or_else(malformed)?;
+            if previous.replace(entry.secondary()) == previous
+                && let Some(duplicate) = confirm(entry.primary())?
+            {
+                return Ok(Some(duplicate));
+            }
+        }
+        walk.release();
+    }
 }
 
 /// A value that two documents have.

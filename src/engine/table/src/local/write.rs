@@ -7,6 +7,7 @@ mod acceptance;
 mod conditions;
 mod declared;
 mod files;
+mod finished;
 mod foreign_keys;
 mod kept;
 mod moved;
@@ -23,6 +24,7 @@ mod tests;
 mod triggered;
 mod typed;
 
+use std::ops::Bound::Included;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -30,9 +32,10 @@ use bytes::Bytes;
 use photondb_base::inline_budget;
 use photondb_base::progress::{Entered, Subject, WorkKind};
 use photondb_datum::Datum;
-use photondb_storage::{Acknowledgement, Durability, Engine, Purpose, StorageError};
+use photondb_storage::{Acknowledgement, Durability, Engine, KeyRange, Purpose, StorageError};
 
 pub(super) use self::declared::DefaultSource;
+use self::finished::keyed_tasks;
 pub(super) use self::foreign_keys::write_for_foreign_key;
 pub(super) use self::kept::Keeper;
 use self::new_row::NewRow;
@@ -41,7 +44,6 @@ use self::pending::Pending;
 pub(super) use self::proposal::propose;
 pub(super) use self::reshaping::{reshape_documents, reshape_on_fork};
 use self::triggered::Stage;
-use super::LocalShards;
 use super::cold::note_writes;
 use super::expiry::NEVER_DUE;
 use super::in_flight::StageLocks;
@@ -50,9 +52,10 @@ use super::row;
 use super::table::{OpenTable, TableState};
 use super::transaction::{LOAD_ROWS_MIN, RowLock, RowModes, Transaction};
 use super::unique::ValueLatches;
+use super::{BulkLoad, LocalShards};
 use crate::error::TableError;
 use crate::function::WriteFunction;
-use crate::limits::WRITE_CHUNK_ROWS_MAX;
+use crate::limits::{LOAD_CHUNK_ROWS_MAX, WRITE_CHUNK_ROWS_MAX};
 use crate::shards::Tables;
 use crate::triggers::Triggers;
 use crate::violation::RefusedRow;
@@ -167,6 +170,8 @@ struct Writer<'a> {
     moved: Option<&'a Datum>,
     /// Set while it writes a row that needs the triggers or the constraints of its statement.
     triggers: Option<Arc<dyn Triggers>>,
+    /// The state of the table in which the rows of the current chunk are [finished].
+    finished_in: Option<Arc<TableState>>,
     summary: WriteSummary,
 }
 
@@ -187,6 +192,7 @@ impl<'a> Writer<'a> {
             stage: Stage::Whole,
             moved: None,
             triggers: None,
+            finished_in: None,
             summary,
         }
     }
@@ -197,7 +203,8 @@ impl<'a> Writer<'a> {
             return self.insert_declared(&state, declared, documents, conflict);
         }
         let task = |document| Task::insert(document, conflict, insert_key(document, &state));
-        self.insert_tasks(&documents.iter().map(task).collect::<Vec<_>>())
+        let tasks = keyed_tasks(&state, documents, conflict);
+        self.insert_tasks(&tasks.unwrap_or_else(|| documents.iter().map(task).collect()))
     }
 
     fn insert_tasks(&mut self, tasks: &[Task<'_>]) -> Result<(), TableError> {
@@ -209,7 +216,22 @@ impl<'a> Writer<'a> {
         if tasks.iter().all(|task| task.key.is_err()) {
             return self.nothing_valid(tasks);
         }
-        tasks.chunks(WRITE_CHUNK_ROWS_MAX).try_for_each(|chunk| self.chunk(chunk))
+
+        let rows_max = if self.load().is_some() { LOAD_CHUNK_ROWS_MAX } else { WRITE_CHUNK_ROWS_MAX };
+        for chunk in tasks.chunks(rows_max) {
+            self.finished_in = self.state_if_finished(chunk);
+            let written = self.chunk(chunk);
+            self.finished_in = None;
+            written?;
+        }
+        Ok(())
+    }
+
+    /// The load that gets the batches of this write.
+    #[inline]
+    fn load(&self) -> Option<&'a BulkLoad> {
+        let load = self.op.load.as_deref()?;
+        (self.transaction.is_none() && load.table() == self.table.id).then_some(load)
     }
 
     /// Counts the documents of an insert if none has a valid key. RethinkDB returns a change only
@@ -281,6 +303,7 @@ impl<'a> Writer<'a> {
 
             // The latch of a quota has to be held until the change is applied.
             if let ([Task { key: Ok(key), .. }], None) = (tasks, quota)
+                && self.load().is_none()
                 && let Some(locks) = StageLocks::try_take(self.table, key)
             {
                 self.staged = Some(locks);
@@ -341,17 +364,19 @@ impl<'a> Writer<'a> {
                 return Ok(Outcome::NeedTransaction);
             }
         }
-        let mut is_load = false;
         if let Some(transaction) = self.transaction {
-            let keys = || tasks.iter().filter_map(|task| task.key.as_ref().ok());
-            transaction.fetch(self.table, &state, keys())?;
+            transaction.fetch(self.table, &state, tasks.iter().filter_map(|task| task.key.as_ref().ok()))?;
             if tasks.len() > 1 && state.layout.partitions.is_some() {
                 self.fetch_rivals_ahead(transaction, &state, tasks)?;
             }
-            is_load =
-                tasks.len() >= LOAD_ROWS_MIN && transaction.is_load(&state, &keys().collect::<Vec<_>>())?;
         }
         let mut pending = Pending::new(self, &state, tasks);
+        let is_unchecked = self.load().is_some_and(BulkLoad::checks_at_end);
+        if is_unchecked {
+            pending.skip_duplicate_checks();
+        }
+        let are_new = is_unchecked || tasks.len() >= LOAD_ROWS_MIN && self.are_new(&mut pending, tasks)?;
+        let are_finished = self.finished_in.as_ref().is_some_and(|checked| Arc::ptr_eq(checked, &state));
         let operations_max = if tasks.len() > 1 { self.engine.headroom().operations_max } else { usize::MAX };
         for (position, task) in tasks.iter().enumerate() {
             let key = match &task.key {
@@ -361,7 +386,7 @@ impl<'a> Writer<'a> {
                     continue;
                 }
             };
-            let old = if is_load { Datum::Null } else { pending.current(key, &tasks[position..])? };
+            let old = if are_new { Datum::Null } else { pending.current(key, &tasks[position..])? };
             if let Some(transaction) = self.locking_transaction().filter(|_| !old.is_null()) {
                 let is_insert = matches!(task.kind, TaskKind::Insert(_, Conflict::Error));
                 let modes = if is_insert { RowModes::CLAIM } else { RowModes::NO_KEY_UPDATE };
@@ -370,9 +395,14 @@ impl<'a> Writer<'a> {
             if task.is_conditional() && self.leave_alone(&mut pending, task, key, &old)? {
                 continue;
             }
-            match self.op.rules.as_deref() {
-                Some(rules) => self.row_under_rules(rules, &mut pending, (task, key), old, tasks.len())?,
-                None => match self.new_row(&state, task, &old) {
+            match (self.op.rules.as_deref(), &task.kind) {
+                (Some(rules), _) => {
+                    self.row_under_rules(rules, &mut pending, (task, key), old, tasks.len())?
+                }
+                (None, TaskKind::Insert(row, _)) if are_finished && old.is_null() => {
+                    self.accepted_as_it_is(&mut pending, key, row)?
+                }
+                (None, _) => match self.new_row(&state, task, &old) {
                     Ok(NewRow::InPlace(new)) => self.accepted(&mut pending, key, old, new)?,
                     Ok(NewRow::Moved(new)) => self.move_row(&mut pending, (task, key), old, new)?,
                     Err(refusal) => self.not_written(task, &old, refusal)?,
@@ -386,6 +416,19 @@ impl<'a> Writer<'a> {
             }
         }
         self.commit(&mut pending).map(|()| Outcome::Written)
+    }
+
+    /// Whether the keys ascend and are all free, so that none has to be looked up.
+    fn are_new(&self, pending: &mut Pending<'_>, tasks: &[Task<'_>]) -> Result<bool, TableError> {
+        let mut keys = tasks.iter().filter_map(|task| task.key.as_ref().ok());
+        if let Some(transaction) = self.transaction {
+            return transaction.is_load(pending.state, &keys.collect::<Vec<_>>());
+        }
+
+        let (Some(first), Some(last)) = (keys.next(), keys.next_back()) else { return Ok(false) };
+        let range = KeyRange::new(Included(first.clone()), Included(last.clone()));
+        let tree = pending.state.layout.tree;
+        Ok(pending.has_ascending_keys() && pending.snapshot().count(tree, &range)? == 0)
     }
 
     /// The transaction, if it notes the locks that its writes need.
@@ -427,7 +470,7 @@ impl<'a> Writer<'a> {
         if self.table.is_tiered.load(Ordering::Relaxed) {
             note_writes(self.engine, pending.state, &effects, &mut batch)?;
         }
-        if durability == Durability::Hard {
+        if durability == Durability::Hard && self.load().is_none() {
             batch.expect_sync();
         }
         if let Some(purpose) = self.reshapes {
@@ -439,7 +482,8 @@ impl<'a> Writer<'a> {
                 shards.context.sweeper.release_all();
             }
         }
-        if effects.len() >= SORTED_ROWS_MIN && !pending.state.indexes.is_empty() {
+        let load = self.load();
+        if effects.len() >= SORTED_ROWS_MIN && !pending.state.indexes.is_empty() && load.is_none() {
             batch.sort();
         }
         self.engine.poison().enforce(check_write(self.table, pending.state, effects.len(), &batch))?;
@@ -452,7 +496,10 @@ impl<'a> Writer<'a> {
             // Its position is not known yet. The caller that appends the batch waits for it.
             self.engine.applied()
         } else {
-            let position = self.table.listeners.append(self.engine, pending.state, batch, effects)?;
+            let position = match load {
+                Some(load) => load.append(self.engine, pending.state, batch)?,
+                None => self.table.listeners.append(self.engine, pending.state, batch, effects)?,
+            };
             if let Some(values) = &mut pending.values {
                 values.committed();
             }

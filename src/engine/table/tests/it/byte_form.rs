@@ -161,6 +161,7 @@ fn writes() -> Vec<WriteOp> {
         rules: None,
         revision: None,
         own_checks: None,
+        load: None,
     };
     kinds.into_iter().map(write).collect()
 }

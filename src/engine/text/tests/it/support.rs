@@ -187,6 +187,7 @@ impl Table {
             rules: None,
             revision: None,
             own_checks: None,
+            load: None,
         };
         assert_eq!(self.shards.write(op).expect("written").errors, 0);
     }

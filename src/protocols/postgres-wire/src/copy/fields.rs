@@ -25,8 +25,7 @@ impl<'a> Fields<'a> {
         let rest =
             self.rest.ok_or_else(|| bad_format(format!("missing data for column \"{}\"", column.name)))?;
         let special = if format.is_csv { format.quote } else { b'\\' };
-        let mut length =
-            rest.iter().position(|&byte| byte == format.delimiter || byte == special).unwrap_or(rest.len());
+        let mut length = memchr::memchr2(format.delimiter, special, rest).unwrap_or(rest.len());
         let mut text = &rest[..length];
         if rest.get(length) == Some(&special) {
             self.unescaped.clear();

@@ -80,9 +80,11 @@ impl Lines {
         let (quote, escape) = if format.is_csv { (format.quote, format.escape) } else { (b'\\', b'\\') };
         loop {
             let rest = &self.buffer[self.scanned..];
-            let special = rest
-                .iter()
-                .position(|&byte| byte == b'\n' || byte == b'\r' || byte == quote || byte == escape);
+            let special = if quote == escape {
+                memchr::memchr3(b'\n', b'\r', quote, rest)
+            } else {
+                rest.iter().position(|byte| [b'\n', b'\r', quote, escape].contains(byte))
+            };
             self.scanned += special.unwrap_or(rest.len());
             let byte = rest[special?];
             let next = self.buffer.get(self.scanned + 1).copied();

@@ -5,8 +5,8 @@ use std::pin::pin;
 use photondb_postgres_wire::messages::copy::{CopyDone, CopyInResponse, CopyOutResponse};
 use photondb_postgres_wire::{CopyFormat, CopyReader, CopyWriter, Request};
 use photondb_sql_plan::{CopyOption, OutputColumn};
-use photondb_sql_session::{CopyIn, Rows, Tag};
-use photondb_sql_value::{Error, Result, SqlState, Value};
+use photondb_sql_session::{ConversionLimits, CopyIn, Rows, Tag};
+use photondb_sql_value::{Environment, Error, Result, SqlState, Value};
 
 use super::Connection;
 use crate::failure::{Failure, Outcome};
@@ -36,38 +36,81 @@ impl Batch {
     }
 }
 
+/// Turns the input of `COPY FROM` into batches.
+struct Parser {
+    reader: CopyReader,
+    limits: ConversionLimits,
+    environment: Box<dyn Environment>,
+    table: String,
+    batch: Batch,
+}
+
+impl Parser {
+    /// Reads rows until the batch is full, or the input so far has no more.
+    fn fill_batch(&mut self) -> Outcome {
+        let Self { reader, batch, .. } = self;
+        let filled = self.limits.decode(reader.pending_bytes(), || {
+            while !batch.is_full()
+                && let Some(row) = reader.next_row(self.environment.as_ref())?
+            {
+                batch.push(row, reader.line_number());
+            }
+            Ok(())
+        });
+        let context = || format!("COPY {}, {}", self.table, reader.error_context());
+        filled.map_err(|error| Failure::from(error).with_context(context()))
+    }
+}
+
 impl Connection<'_> {
     pub(super) async fn copy_in(&mut self, mut copy: CopyIn) -> Outcome<Tag> {
         let format = checked_format(copy.options(), copy.columns(), true)?;
         let code = format.code();
-        let mut reader = CopyReader::new(format);
         let width = copy.columns().len();
         self.transport.output.send(&CopyInResponse::new(code, width as i16, vec![code.into(); width]))?;
-        let mut batch = Batch::default();
-        let mut limits = self.session.conversion_limits();
+        let mut parser = Parser {
+            reader: CopyReader::new(format),
+            limits: self.session.conversion_limits(),
+            environment: self.session.detached_environment(),
+            table: copy.table().to_owned(),
+            batch: Batch::default(),
+        };
+
         let mut has_more = true;
         while has_more {
-            has_more = self.receive_piece(&mut reader).await?;
-            while let Some(row) = limits
-                .decode(reader.pending_bytes(), || reader.next_row(self.session.environment()))
-                .map_err(|error| {
-                    Failure::from(error).with_context(format!(
-                        "COPY {}, {}",
-                        copy.table(),
-                        reader.error_context()
-                    ))
-                })?
-            {
-                batch.push(row, reader.line_number());
-                if batch.is_full() {
-                    self.insert(&mut copy, std::mem::take(&mut batch)).await?;
+            has_more = self.receive_piece(&mut parser.reader).await?;
+            loop {
+                if has_more {
+                    self.take_arrived_pieces(&mut parser.reader).await?;
                 }
+                parser.fill_batch()?;
+                if !parser.batch.is_full() {
+                    break;
+                }
+                if has_more {
+                    self.take_arrived_pieces(&mut parser.reader).await?;
+                }
+                self.insert(&mut copy, &mut parser).await?;
             }
         }
-        if !batch.rows.is_empty() {
-            self.insert(&mut copy, batch).await?;
+        if !parser.batch.rows.is_empty() {
+            self.insert(&mut copy, &mut parser).await?;
         }
-        Ok(self.session.finish_copy(copy))
+
+        let finished = self.transport.watch(pin!(self.session.finish_copy(&copy))).await;
+        finished.map_err(|failure| failure.with_context(format!("COPY {}", parser.table)))
+    }
+
+    /// Passes the reader what it can get of the next batch without waiting. Many clients send a message for each row.
+    async fn take_arrived_pieces(&mut self, reader: &mut CopyReader) -> Outcome {
+        let bytes_max = self.message_bytes_max();
+        self.transport.read_arrived(BATCH_BYTES_MAX).await;
+        while reader.pending_bytes() < BATCH_BYTES_MAX
+            && let Some(piece) = self.transport.take_copy_data(bytes_max)?
+        {
+            reader.push(&piece);
+        }
+        Ok(())
     }
 
     /// Passes the next message to the reader. Returns whether more will follow.
@@ -94,16 +137,22 @@ impl Connection<'_> {
         Ok(true)
     }
 
-    async fn insert(&mut self, copy: &mut CopyIn, batch: Batch) -> Outcome {
-        let Batch { rows, first_line, last_line, .. } = batch;
-        let inserted = self.transport.watch(pin!(self.session.copy_rows(copy, rows))).await;
+    /// Inserts the batch, and reads the next one while a worker does that.
+    async fn insert(&mut self, copy: &mut CopyIn, parser: &mut Parser) -> Outcome {
+        let Batch { rows, first_line, last_line, .. } = std::mem::take(&mut parser.batch);
+        let both = async {
+            let (inserted, parsed) =
+                tokio::join!(biased; self.session.copy_rows(copy, rows), async { parser.fill_batch() });
+            inserted.map(|()| parsed)
+        };
+        let inserted = self.transport.watch(pin!(both)).await;
         inserted.map_err(|failure| {
             let lines = match first_line == last_line {
                 true => format!("line {first_line}"),
                 false => format!("lines {first_line} to {last_line}"),
             };
-            failure.with_context(format!("COPY {}, {lines}", copy.table()))
-        })
+            failure.with_context(format!("COPY {}, {lines}", parser.table))
+        })?
     }
 
     pub(super) async fn copy_out(&mut self, mut rows: Rows, options: &[CopyOption]) -> Outcome<Tag> {

@@ -130,6 +130,7 @@ impl Written {
             rules: None,
             revision: None,
             own_checks: None,
+            load: None,
         };
         let runs_sql = table.may_fire_triggers && env.explainer().is_none();
         let mut part = match runs_sql {

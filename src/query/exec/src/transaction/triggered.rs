@@ -224,7 +224,7 @@ fn halves(op: &WriteOp) -> Option<[WriteOp; 2]> {
                 WriteKind::Replace { keys: rows.to_vec(), function: Arc::clone(function), verb: *verb }
             }
         };
-        WriteOp { kind, rules: op.rules.clone(), own_checks: op.own_checks.clone(), ..*op }
+        WriteOp { kind, rules: op.rules.clone(), own_checks: op.own_checks.clone(), load: None, ..*op }
     };
     (rows.len() > 1).then(|| <[_; 2]>::from(rows.split_at(rows.len() / 2)).map(with_rows))
 }

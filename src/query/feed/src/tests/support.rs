@@ -100,6 +100,7 @@ impl Fixture {
             rules: None,
             revision: None,
             own_checks: None,
+            load: None,
         };
         let summary = self.shards.write(op).expect("writes");
         assert_eq!(summary.errors, 0, "{:?}", summary.first_error);

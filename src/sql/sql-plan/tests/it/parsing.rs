@@ -42,6 +42,22 @@ proptest! {
     }
 
     #[test]
+    fn literal_rows_become_values(rows in prop::collection::vec((any::<Option<i64>>(), r"[a\\',() é]{0,6}"), 16..40)) {
+        let written = rows.iter().map(|(number, text)| {
+            format!("({} ,'{}')", number.map_or("NULL".to_owned(), |it| it.to_string()), text.replace('\'', "''"))
+        });
+        let text = format!("INSERT INTO t (a, \"values\") VALUES{}", written.collect::<Vec<_>>().join(",\n"));
+        let found = template::extract_rows(&text).unwrap();
+        let values = rows.iter().flat_map(|(number, text)| [number.map_or(Value::Null, Value::Int), Value::text(text)]);
+        prop_assert_eq!(found.text, "INSERT INTO t (a, \"values\") VALUES ($1, $2), ($1, $2)");
+        prop_assert_eq!(found.values, values.collect::<Vec<_>>());
+
+        for end in [",", ", (1)", ", (1 + 1, '')", ", ('1', '')", ", (1e3, '')", ", (1, ''::text)", " RETURNING a", "; TABLE t"] {
+            prop_assert!(template::extract_rows(&format!("{text}, (1, ''){end}")).is_none(), "{end}");
+        }
+    }
+
+    #[test]
     fn semicolons_in_literals_names_and_comments_separate_nothing(text in r#"[;'"\\$aé -]{1,12}"#) {
         let statements = [
             format!("SELECT '{}'", text.replace('\'', "''")),

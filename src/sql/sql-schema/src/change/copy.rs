@@ -5,15 +5,15 @@ use std::sync::Arc;
 use std::collections::BTreeMap;
 
 use photondb_base::TableId;
-use photondb_catalog::Table;
+use photondb_catalog::{State, Table};
 use photondb_datum::{Datum, Object, ObjectBuilder, Text};
 use photondb_sql_plan::{Column, ColumnId, Expr, ExprKind, TableColumn};
 use photondb_sql_value::{
     CastContext, Environment, Error, Result, SqlState, Type, Value, cast, cast_context, stored,
 };
 use photondb_table::{
-    Budget, Conflict, Durability, ReadOp, ReturnChanges, Shards, Skip, USER_COLUMN, WriteKind, WriteOp,
-    WriteSummary, files,
+    Budget, BulkLoad, Conflict, Durability, ReadOp, ReturnChanges, Shards, Skip, USER_COLUMN, WriteKind,
+    WriteOp, WriteSummary, files,
 };
 
 use crate::describe::key_columns;
@@ -23,7 +23,7 @@ use crate::hidden_columns::ROW_COLUMN;
 use crate::host::{Host, RowFunction};
 
 /// Maximum number of documents in one write.
-const BATCH_ROWS_MAX: usize = 512;
+const BATCH_ROWS_MAX: usize = 4096;
 /// Size from which documents are written.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
@@ -36,11 +36,22 @@ pub(super) fn fill(draft: &mut Draft<'_>) -> Result<u64> {
     let host = draft.host;
     let table = draft.id;
     let passed: Arc<dyn photondb_table::OwnChecks> = Arc::new(PassedChecks::of(draft));
-    fill_with(draft, &mut |batch| {
-        let write =
-            WriteOp { own_checks: Some(Arc::clone(&passed)), ..insertion(table, batch, host.environment()) };
+    // A load could find a duplicate too late for leaving its row out.
+    let load = bulk_load(&host.catalog().state(), table).filter(|_| !draft.holds_deleted_rows());
+    let count = fill_with(draft, &mut |batch| {
+        let write = insertion(table, batch, host.environment());
+        let write = WriteOp { own_checks: Some(Arc::clone(&passed)), load: load.clone(), ..write };
         host.shards().write(write).map_err(table_error)
-    })
+    })?;
+
+    let finished = load.map(|load| host.catalog().tables().finish_load(&load)).transpose();
+    finished.map_err(table_error)?.flatten().map_or(Ok(count), |row| Err(draft.violation(&row)))
+}
+
+/// Begins the load of a table that nobody else sees. `None` if its rows are for partitions, which have logs of their own.
+pub fn bulk_load(state: &State, table: TableId) -> Option<Arc<BulkLoad>> {
+    let is_whole = !state.table_by_id(table)?.partitioning.is_used();
+    is_whole.then(|| Arc::new(BulkLoad::new(table)))
 }
 
 /// The checks of times that a rewrite does not repeat. Its rows have passed them at another time, or in another zone.
@@ -90,6 +101,7 @@ pub(super) fn insertion(table: TableId, documents: Vec<Datum>, environment: &dyn
         rules: None,
         revision: None,
         own_checks: Some(Arc::new(photondb_table::CopiedRows)),
+        load: None,
     }
 }
 

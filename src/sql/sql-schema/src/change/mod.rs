@@ -21,6 +21,7 @@ use photondb_catalog::{Command, Database, Permission, State, Table, check_sql_ta
 use photondb_sql_plan::TableName;
 use photondb_sql_value::Result;
 
+pub use self::copy::bulk_load;
 pub use self::view_rows::ViewRows;
 use crate::draft::Draft;
 use crate::errors::catalog_error;

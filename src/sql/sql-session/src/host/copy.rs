@@ -13,7 +13,7 @@ pub(super) fn copy_rows(
     table: &Table,
     fields: &[Field],
     rows: &[Row],
-    visibility: Visibility,
+    visibility: &Visibility,
 ) -> Result<u64> {
     let mut fields = fields.to_vec();
     let mut defaults = Vec::new();

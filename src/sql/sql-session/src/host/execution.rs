@@ -30,7 +30,7 @@ use super::{Host, RowAccess, Served};
 use crate::errors::{denied_to_restricted, from_reql, require_worker};
 use crate::limits::Allowance;
 use crate::request::{Description, Execution, Output, Response, SessionFacts};
-use crate::statement::Statement;
+use crate::statement::{Statement, Template};
 
 /// Maximum number of times that a statement begins again, because its tables were replaced.
 pub(super) const REPLANS_MAX: usize = 8;
@@ -224,6 +224,9 @@ impl Runner<'_> {
         execution: &Execution,
         samples_own: bool,
     ) -> Result<ReadyPlan> {
+        if execution.statement.template().is_some_and(Template::has_rows) {
+            require_worker()?;
+        }
         let ready = self
             .shared_plan(resources, execution)
             .map_or_else(|| self.own_plan(resources, execution, samples_own), Ok)?;
@@ -288,13 +291,17 @@ impl Runner<'_> {
             && self.facts.settings.uses_fast_path();
         let template = statement.template().filter(|_| applies)?;
         let plan = self.plan_with(resources, None, &template.statement, &template.types).ok();
+        let is_simple = |plan: &Plan| match template.has_rows() {
+            true => matches!(plan.operation, Operation::Write(_)) && !plan.runs_routines(),
+            false => plan.is_short(),
+        };
         let plan =
-            plan.filter(|plan| plan.is_short() && !plan.used.is_empty() && !plan.has_inferred_columns())?;
+            plan.filter(|plan| is_simple(plan) && !plan.used.is_empty() && !plan.has_inferred_columns())?;
         let convert = |(value, ty): (&Value, &Type)| match value {
             Value::Text(text) => parse_text(text, *ty, resources.environment.as_ref()).ok(),
             number => Some(number.clone()),
         };
-        let values = template.values.iter().zip(plan.description.parameters.iter());
+        let values = template.values.iter().zip(plan.description.parameters.iter().cycle());
         let parameters = budget::scope(&resources.allowance.memory, self.caller.cancel(), None, || {
             values.map(convert).collect::<Option<_>>()
         })?;
@@ -369,7 +376,7 @@ impl Runner<'_> {
     ) -> Result<impl FnMut() -> Result<Outcome> + use<'r>> {
         let context = self.context(resources, Arc::clone(parameters));
         let (environment, handle) = (Arc::clone(&resources.environment), resources.handle.clone());
-        let (tables, visibility) = (Arc::clone(&resources.tables), resources.visibility);
+        let (tables, visibility) = (Arc::clone(&resources.tables), resources.visibility.clone());
         let write = statement.effects().write.or((!inputs.rows.is_empty()).then_some("COPY"));
         environment.sequences.lock().effects = crate::statement::Effects { write, ..statement.effects() };
         plan.take_moment(&handle)?;
@@ -392,11 +399,19 @@ impl Runner<'_> {
         if let Some(triggers) = &triggers {
             handle.fire_with(Arc::downgrade(triggers) as Weak<dyn Triggers>);
         }
+        // Parameters that the client has not sent are the literals of a template.
+        let has_literals = inputs.parameters.is_empty() && !parameters.is_empty();
+        let rows = statement.template().filter(|template| has_literals && template.has_rows());
+        let row_width = rows.map(|template| template.types.len());
         Ok(move || {
             let run = || match &plan.operation {
                 Operation::Query(query) => query.run(&context).map(|rows| (0, Vec::new(), Some(rows))),
                 Operation::Write(write) => {
-                    write.run(&tables, &context).map(|written| (written.count, written.rows, None))
+                    let written = match row_width {
+                        Some(width) => write.run_for_rows(&tables, &context, width)?,
+                        None => write.run(&tables, &context)?,
+                    };
+                    Ok((written.count, written.rows, None))
                 }
                 Operation::Steps(steps) => {
                     let written = super::steps::run(plan, steps, &handle, &tables, context.clone())?;
@@ -405,7 +420,7 @@ impl Runner<'_> {
                 }
                 Operation::Copy(table, fields) => {
                     let schema = environment.names.lookup(Sampling::QUERIES);
-                    copy_rows(&tables, &context, &schema, table, fields, &inputs.rows, visibility)
+                    copy_rows(&tables, &context, &schema, table, fields, &inputs.rows, &visibility)
                         .map(|count| (count, Vec::new(), None))
                 }
             };

@@ -334,8 +334,8 @@ impl<'a> Planner<'a> {
         lookup: &Lookup<'_>,
         coverage: Coverage,
     ) -> Result<Option<(Description, Operation, Option<Stability>)>> {
-        let exact = statement.template().map(|_| Statement::parse_tree(statement.text())).transpose()?;
-        let compiled = match exact.iter().flatten().next().unwrap_or(statement).syntax() {
+        let exact = statement.exact()?;
+        let compiled = match exact.syntax() {
             Syntax::Data(tree) => {
                 let bound = bind(tree, lookup, declared)?;
                 if bound.needs_all_fields && !coverage.has_all_names() {

@@ -142,7 +142,12 @@ impl SqlSession {
     }
 
     /// Ends a copy. Its rows are committed with the transaction, or by [`SqlSession::sync`].
-    pub fn finish_copy(&mut self, copy: CopyIn) -> Tag {
-        Tag::counted("COPY", copy.count)
+    pub async fn finish_copy(&mut self, copy: &CopyIn) -> Result<Tag> {
+        if copy.count > 0 && self.block().is_hosted() {
+            // Any other request completes a large load. Its errors belong to this statement.
+            let finished = self.send(Work::ApplyMarkers).await;
+            self.checked(finished)?;
+        }
+        Ok(Tag::counted("COPY", copy.count))
     }
 }

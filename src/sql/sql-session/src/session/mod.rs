@@ -260,6 +260,11 @@ impl SqlSession {
         &self.environment
     }
 
+    /// A copy of it, for reading values while the session runs a statement.
+    pub fn detached_environment(&self) -> Box<dyn Environment> {
+        Box::new(SessionEnvironment::new(self.environment.facts.clone()))
+    }
+
     /// The name of the connection's database.
     pub fn database(&self) -> &str {
         &self.environment.facts.database

@@ -12,6 +12,7 @@ use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, stored};
 const REPACKED_FIELDS_MAX: usize = 3;
 
 /// Where a value is written.
+#[derive(Clone)]
 pub(super) enum Slot {
     Column(Text, Type),
     /// A declared column whose decimals keep their trailing zeros. Those of the primary key do not, because rows are looked up by them.

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use photondb_datum::Datum;
 use photondb_exec::StatementWriter;
-use photondb_sql_exec::{Evaluator, PreparedExpressions, PreparedQuery, Row, Statistics};
+use photondb_sql_exec::{Context, Evaluator, PreparedExpressions, PreparedQuery, Row, Statistics};
 use photondb_sql_plan::{Field, Insert, InsertSource, Table, Write};
-use photondb_sql_value::{Environment, Result};
-use photondb_table::{ReturnChanges, Verb, WriteSummary};
+use photondb_sql_value::budget::collect;
+use photondb_sql_value::{Environment, Error, Result, Value};
+use photondb_table::{BulkLoad, ReturnChanges, Verb, WriteSummary};
 
 use super::assignments::{Patch, Slot};
 use super::conflict::ConflictClause;
@@ -36,12 +37,13 @@ enum Source {
 }
 
 /// Who can see the table that gets the rows of `COPY`.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone)]
 pub enum Visibility {
     /// Other sessions can. The rows go to the transaction, or are committed in parts without one.
     Shared,
-    /// Only the caller, who drops the table after an error. The rows are stored without any transaction.
-    Private,
+    /// Only the caller, who drops the table after an error. The rows are stored without any transaction, as parts of
+    /// the load if there is one.
+    Private(Option<Arc<BulkLoad>>),
 }
 
 /// Inserts rows whose values have the types of `fields`, and returns their number. The values of `defaults` complete each row.
@@ -51,7 +53,7 @@ pub fn insert_rows(
     fields: &[Field],
     rows: &[Row],
     defaults: Option<&Evaluator>,
-    visibility: Visibility,
+    visibility: &Visibility,
     environment: &dyn Environment,
 ) -> Result<u64> {
     let destination = Destination::open(tables, table, Verb::Insert, environment)?;
@@ -61,8 +63,8 @@ pub fn insert_rows(
         let complete = |row: &Row| Ok(row.iter().cloned().chain(defaults.evaluate_all(&[])?).collect());
         documents(&destination, &slots, &rows.iter().map(complete).collect::<Result<Vec<Row>>>()?)
     });
-    if visibility == Visibility::Private {
-        let mut stored = destination.stored.clone();
+    if let Visibility::Private(load) = visibility {
+        let mut stored = destination.stored.clone().with_load(load.clone());
         if let Some(statement) = destination.triggers.clone() {
             let checks = LoadChecks { zoned: zoned_checks(table, environment)?, statement };
             stored = stored.with_own_checks(Some(Arc::new(checks)));
@@ -169,6 +171,35 @@ impl PreparedInsert {
         }
     }
 
+    /// See [`PreparedWrite::run_for_rows`](super::PreparedWrite::run_for_rows).
+    pub(super) fn run_for_rows(&self, execution: &Execution<'_>, width: usize) -> Result<Written> {
+        let Source::Values(positions, expressions) = &self.source else {
+            return Err(Error::internal("rows of parameters need VALUES"));
+        };
+        let evaluate = |parameters: &[Value]| -> Result<Row> {
+            let evaluator =
+                expressions.start(&Context { parameters: parameters.into(), ..execution.context.clone() });
+            positions[0].iter().flatten().map(|position| evaluator.evaluate(*position, &[])).collect()
+        };
+        let slots = self
+            .slots
+            .iter()
+            .zip(&positions[0])
+            .filter_map(|(slot, position)| position.and(Some(slot.clone())));
+        let slots: Vec<_> = slots.collect();
+
+        let destination = &execution.destination;
+        let reporter = self.returning.start(execution)?;
+        destination.begin_triggers(Verb::Insert, &[])?;
+        let batch_values = width.saturating_mul(destination.inserted_rows_max());
+        let batches = execution.context.parameters.chunks(batch_values).map(|batch| {
+            let row_bytes = |row: &Row| row.iter().map(Value::size_bytes).sum();
+            let rows: Vec<_> = collect(batch.chunks(width).map(evaluate), row_bytes)?;
+            documents(destination, &slots, &rows)
+        });
+        self.write(execution, &reporter, batches)
+    }
+
     fn evaluate(&self, evaluator: &Evaluator, positions: &[Option<usize>]) -> Result<Patch> {
         let mut patch = Patch::default();
         for (slot, position) in self.slots.iter().zip(positions) {
@@ -209,7 +240,7 @@ fn slots(table: &Table, fields: &[Field]) -> Result<Vec<Slot>> {
 
 fn documents(destination: &Destination<'_>, slots: &[Slot], rows: &[Row]) -> Result<Vec<Datum>> {
     if rows.len() >= PACKED_ROWS_MIN
-        && let Some(packer) = RowPacker::new(&destination.stored, slots)
+        && let Some(packer) = RowPacker::new(&destination.stored, slots, rows.len())
     {
         return packer.pack(rows, destination.checked(destination.stored.key_generator())?);
     }

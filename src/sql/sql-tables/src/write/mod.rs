@@ -106,13 +106,25 @@ impl PreparedWrite {
 
     /// Runs it. `context` must read from `tables`. After an error in a transaction, the caller must undo the statement.
     pub fn run(&self, tables: &Tables, context: &Context) -> Result<Written> {
-        let destination = Destination::open(tables, &self.table, self.verb, context.environment.as_ref())?;
-        let execution = Execution { destination, table: &self.table, tables, context };
+        let execution = self.start(tables, context)?;
         match &self.method {
             Method::Insert(insert) => insert.run(&execution),
             Method::SingleRow(single) => single.run(&execution, self.verb),
             Method::Modify(modification) => modification.run(&execution, self.verb),
         }
+    }
+
+    /// The same for an `INSERT` whose first row stands for many. The context has `width` parameters for each of them.
+    pub fn run_for_rows(&self, tables: &Tables, context: &Context, width: usize) -> Result<Written> {
+        let Method::Insert(insert) = &self.method else {
+            return Err(photondb_sql_value::Error::internal("rows of parameters need INSERT"));
+        };
+        insert.run_for_rows(&self.start(tables, context)?, width)
+    }
+
+    fn start<'a>(&'a self, tables: &'a Tables, context: &'a Context) -> Result<Execution<'a>> {
+        let destination = Destination::open(tables, &self.table, self.verb, context.environment.as_ref())?;
+        Ok(Execution { destination, table: &self.table, tables, context })
     }
 
     fn query(&self) -> Option<&PreparedQuery> {

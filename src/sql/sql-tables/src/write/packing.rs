@@ -1,21 +1,22 @@
 //! Packs the rows of a large insert without building their objects first.
 
-use bytes::BytesMut;
-use photondb_datum::packed::Writer;
-use photondb_datum::{Datum, Text};
+use photondb_datum::packed::RowWriter;
+use photondb_datum::{Datum, DatumRef};
 use photondb_exec::StatementTable;
 use photondb_sql_exec::Row;
-use photondb_sql_value::budget::{check_room, collect};
-use photondb_sql_value::{Error, Kind, Result, Type, Value, stored};
+use photondb_sql_value::budget::{Tally, check_room};
+use photondb_sql_value::{Kind, Result, Type, Value, stored};
+use uuid::Uuid;
 
 use super::assignments::Slot;
 
-/// Documents share buffers of this size.
-const CHUNK_BYTES: usize = 16 << 10;
+/// A larger row is compared with the memory limit while it grows.
+const UNCHECKED_BYTES_MAX: usize = 16 << 10;
 
-/// The fields of the new documents, in the order of their names.
-pub(super) struct RowPacker<'a> {
-    fields: Vec<(&'a Text, Source)>,
+pub(super) struct RowPacker {
+    /// For the fields of the new documents, in the order of their names.
+    sources: Vec<Source>,
+    writer: RowWriter,
 }
 
 /// Where the value of a field comes from.
@@ -29,9 +30,9 @@ enum Source {
     GeneratedKey,
 }
 
-impl<'a> RowPacker<'a> {
+impl RowPacker {
     /// `None` if row rules or inferred types have a say, or if a declared key is missing.
-    pub(super) fn new(table: &'a StatementTable, slots: &'a [Slot]) -> Option<Self> {
+    pub(super) fn new(table: &StatementTable, slots: &[Slot], rows: usize) -> Option<Self> {
         let given = slots.iter().enumerate().map(|(position, slot)| match slot {
             Slot::Column(name, ty) => Some((name, Source::Given(position, *ty))),
             Slot::Digits(name, ty) => Some((name, Source::Digits(position, *ty))),
@@ -50,47 +51,42 @@ impl<'a> RowPacker<'a> {
         // Of several sources of a field, the first one stays.
         fields.sort_by_key(|(name, _)| *name);
         fields.dedup_by_key(|(name, _)| *name);
-        let lacks_key = fields.contains(&(key, Source::Null));
-        (!lacks_key && !table.has_row_rules()).then_some(Self { fields })
+        if fields.contains(&(key, Source::Null)) || table.has_row_rules() {
+            return None;
+        }
+        let (names, sources): (Vec<_>, _) =
+            fields.into_iter().map(|(name, source)| (name.as_str(), source)).unzip();
+        Some(Self { sources, writer: RowWriter::new(&names, rows)? })
     }
 
     /// Documents that still lack the columns that have defaults.
-    pub(super) fn pack(&self, rows: &[Row], mut generate_key: impl FnMut() -> Datum) -> Result<Vec<Datum>> {
-        let mut writer = Writer::new();
-        let mut chunk = BytesMut::new();
-        let document = |row: &Row| {
-            self.write(row, &mut generate_key, &mut writer)?;
-            if chunk.capacity() < writer.packed_bytes() {
-                chunk = BytesMut::with_capacity(CHUNK_BYTES.max(writer.packed_bytes()));
-            }
-            writer.take_datum_into(&mut chunk).map_err(|error| Error::internal(error.to_string()))
-        };
-        collect(rows.iter().map(document), Datum::memory_bytes)
+    pub(super) fn pack(mut self, rows: &[Row], mut generate_key: impl FnMut() -> Uuid) -> Result<Vec<Datum>> {
+        let mut memory = Tally::default();
+        for row in rows {
+            self.write(row, &mut generate_key)?;
+            memory.add(size_of::<Datum>() + self.writer.end_row())?;
+        }
+        Ok(self.writer.finish())
     }
 
-    fn write(
-        &self,
-        row: &[Value],
-        generate_key: &mut impl FnMut() -> Datum,
-        writer: &mut Writer,
-    ) -> Result<()> {
-        writer.begin_object();
-        for (name, source) in &self.fields {
-            writer.key(name);
+    fn write(&mut self, row: &[Value], generate_key: &mut impl FnMut() -> Uuid) -> Result<()> {
+        let writer = &mut self.writer;
+        for source in &self.sources {
             match *source {
-                Source::Null => writer.null(),
-                Source::GeneratedKey => writer.value(generate_key().view()),
+                Source::Null => writer.value(DatumRef::Null),
+                Source::GeneratedKey => {
+                    writer.string(generate_key().hyphenated().encode_lower(&mut Uuid::encode_buffer()))
+                }
                 Source::Digits(position, ty) => writer.value(stored::to_written(&row[position], ty)?.view()),
                 Source::Given(position, ty) => match &row[position] {
                     Value::Text(text) if ty.kind != Kind::Json => writer.string(text),
                     value => writer.value(stored::to_datum(value, ty)?.view()),
                 },
             }
-            if writer.packed_bytes() > CHUNK_BYTES {
-                check_room(writer.packed_bytes())?;
+            if writer.value_bytes() > UNCHECKED_BYTES_MAX {
+                check_room(writer.value_bytes())?;
             }
         }
-        writer.end_object_as_is();
         Ok(())
     }
 }

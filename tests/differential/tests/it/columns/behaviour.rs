@@ -20,8 +20,7 @@ fn filled(columns: ColumnOptions, rows: u64) -> Subject {
 fn repeated_scans_need_few_documents() {
     let subject = filled(ColumnOptions::default(), 10_000);
     subject.run(SUM);
-    assert_eq!(subject.tables.column_statistics().bytes, 0, "a single scan builds nothing");
-    subject.run(SUM);
+    assert_ne!(subject.tables.column_statistics().bytes, 0, "the first scan builds the columns");
     assert_eq!(subject.served(SUM), 10_000);
     subject.run("r.table('t').get(5000).update({n: 1})");
     assert!((9_800..10_000).contains(&subject.served(SUM)), "an update costs one leaf");

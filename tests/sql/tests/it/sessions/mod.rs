@@ -19,6 +19,7 @@ mod objects;
 mod plans;
 mod rights;
 mod rollbacks;
+mod sorted_loads;
 mod temporary;
 mod transactional_definitions;
 mod versions;

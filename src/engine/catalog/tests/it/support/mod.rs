@@ -95,6 +95,7 @@ impl Server {
             rules: None,
             revision: None,
             own_checks: None,
+            load: None,
         };
         assert_eq!(self.shards.write(write).unwrap().errors, 0);
     }

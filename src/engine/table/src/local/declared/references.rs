@@ -248,6 +248,7 @@ impl Enforcer<'_> {
             rules: None,
             revision: None,
             own_checks: None,
+            load: None,
         };
         let summary = write_for_foreign_key(self.transaction, &op)?;
         if self.transaction.memory_bytes().saturating_sub(self.memory_bytes_before) > CASCADE_BYTES_MAX {

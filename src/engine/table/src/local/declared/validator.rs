@@ -88,6 +88,19 @@ impl Validator {
         Ok(row)
     }
 
+    /// Whether a new row needs no default, and [`Validator::validate`] would return it as it is.
+    #[inline]
+    pub(crate) fn is_met_by(
+        &self,
+        row: &Object,
+        view: ObjectRef<'_>,
+        now_seconds: f64,
+        own_checks: Option<&dyn OwnChecks>,
+    ) -> bool {
+        self.columns.iter().all(|column| column.is_complete_in(row, view))
+            && self.check_row(row, now_seconds, own_checks).is_ok()
+    }
+
     /// Restores the timestamps of a row that a driver has read and written back with milliseconds.
     pub(crate) fn keep_microseconds(&self, old: &Datum, mut row: Object) -> Object {
         for column in self.columns.iter().filter(|column| column.column_type.is_timestamp()) {
@@ -187,6 +200,18 @@ impl LoadedColumn {
     fn is_plainly_stored_in(&self, row: ObjectRef<'_>) -> bool {
         let value = self.field.of(row).filter(|value| !value.is_null());
         value.map_or(self.is_nullable, |value| self.column_type.is_plainly_stored(value))
+    }
+
+    /// Whether a new row has this column in its stored form, or rightly lacks it.
+    #[inline]
+    pub(crate) fn is_complete_in(&self, row: &Object, view: ObjectRef<'_>) -> bool {
+        match self.field.of(view) {
+            None => self.is_nullable && self.default.is_none(),
+            Some(value) if value.is_null() => self.is_nullable,
+            Some(value) => {
+                self.column_type.is_plainly_stored(value) || matches!(self.conversion(row), Ok(None))
+            }
+        }
     }
 
     /// The row with this column in its stored form.

@@ -125,6 +125,7 @@ impl Materializer {
             rules: None,
             revision: None,
             own_checks: None,
+            load: None,
         };
         self.builder.record_stale(target)?;
         wait_for_hard_writes(self.engine.as_ref())?;

@@ -87,6 +87,7 @@ impl Transaction {
             rules: None,
             revision: None,
             own_checks: None,
+            load: None,
         })?;
         summary.first_error.map_or(Ok(()), |message| Err(TableError::IndexQuery(RowError::new(message))))
     }

@@ -46,23 +46,9 @@ impl Writer<'_> {
             let before = present(old.clone());
             let after = present(new.clone());
             let effect = Effect { key: key.clone(), old: before, new: after, origin: None };
-            if let Err(error) = effect.prepare(pending.state, &mut pending.scratch) {
-                return self.refused(&old, error.into());
-            }
-            if let Some(error) = pending.scratch.unfit.take()
-                && self.reshapes.is_none()
-                && !self.was_unfit_before_move(pending.state, &effect)
-            {
-                return self.refused(&old, error.into());
-            }
-            let duplicate = self.duplicate(pending, &effect)?;
-            if let Some(transaction) = self.locking_transaction() {
-                transaction.note_locks_of(pending.state, &effect, duplicate.is_none())?;
-            }
-            if let Some(error) = duplicate {
+            if let Some(error) = self.add_effect(pending, effect)? {
                 return self.refused(&old, error);
             }
-            pending.add(effect, self.expires)?;
         } else if !old.is_null()
             && let Some(transaction) = self.locking_transaction()
         {
@@ -85,6 +71,49 @@ impl Writer<'_> {
             self.report_change(ChangePair { old, new: self.disclosed(new), error: None })?;
         }
         Ok(())
+    }
+
+    /// The same for a new row that is [finished](super::finished).
+    #[inline]
+    pub(super) fn accepted_as_it_is(
+        &mut self,
+        pending: &mut Pending<'_>,
+        key: &Bytes,
+        row: &Datum,
+    ) -> Result<(), TableError> {
+        let effect = Effect { key: key.clone(), old: None, new: Some(row.clone()), origin: None };
+        if let Some(error) = self.add_effect(pending, effect)? {
+            return self.refused(&Datum::Null, error);
+        }
+        self.summary.inserted += 1;
+        Ok(())
+    }
+
+    /// Adds an effect to the batch, unless an index refuses it.
+    #[inline]
+    fn add_effect(
+        &mut self,
+        pending: &mut Pending<'_>,
+        effect: Effect,
+    ) -> Result<Option<RefusedRow>, TableError> {
+        if let Err(error) = effect.prepare(pending.state, &mut pending.scratch) {
+            return Ok(Some(error.into()));
+        }
+        if let Some(error) = pending.scratch.unfit.take()
+            && self.reshapes.is_none()
+            && !self.was_unfit_before_move(pending.state, &effect)
+        {
+            return Ok(Some(error.into()));
+        }
+
+        let duplicate = self.duplicate(pending, &effect)?;
+        if let Some(transaction) = self.locking_transaction() {
+            transaction.note_locks_of(pending.state, &effect, duplicate.is_none())?;
+        }
+        if duplicate.is_none() {
+            pending.add(effect, self.expires)?;
+        }
+        Ok(duplicate)
     }
 
     /// The error for a prepared effect that would duplicate a unique value. If there is none, the

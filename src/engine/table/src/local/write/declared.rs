@@ -3,6 +3,7 @@
 use photondb_datum::{Datum, Object, Text, pseudo};
 use photondb_storage::Engine;
 
+use super::finished::keyed_tasks;
 use super::triggered::Stage;
 use super::{Refusal, Task, Writer, insert_key};
 use crate::error::{RowError, TableError};
@@ -30,6 +31,9 @@ impl Writer<'_> {
     ) -> Result<(), TableError> {
         if matches!(conflict, Conflict::Error) && self.proposes_rows(state, declared) {
             return self.insert_proposed(state, documents);
+        }
+        if let Some(tasks) = keyed_tasks(state, documents, conflict) {
+            return self.insert_tasks(&tasks);
         }
 
         let mut completed = Vec::with_capacity(documents.len());

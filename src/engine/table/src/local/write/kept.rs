@@ -190,6 +190,7 @@ impl Keeper<'_> {
             rules: None,
             revision: None,
             own_checks: None,
+            load: None,
         })?;
         summary.refusal().map_or(Ok(()), |refusal| Err(refusal.into()))
     }

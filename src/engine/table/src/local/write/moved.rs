@@ -84,6 +84,7 @@ impl Writer<'_> {
             return_changes: ReturnChanges::No,
             rules: self.op.rules.clone(),
             own_checks: self.op.own_checks.clone(),
+            load: None,
             ..*self.op
         };
         let writer = Writer {

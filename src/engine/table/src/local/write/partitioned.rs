@@ -289,7 +289,7 @@ impl Writer<'_> {
             },
         };
         let own_checks = self.op.own_checks.clone();
-        byte_form::encode(&WriteOp { kind, rules: None, revision: None, own_checks, ..*self.op })
+        byte_form::encode(&WriteOp { kind, rules: None, revision: None, own_checks, load: None, ..*self.op })
             .map(Bytes::from)
     }
 
@@ -309,6 +309,7 @@ impl Writer<'_> {
             return_changes: ReturnChanges::Always,
             rules: self.op.rules.clone(),
             own_checks: self.op.own_checks.clone(),
+            load: None,
             ..*self.op
         };
         let writer = || Writer {

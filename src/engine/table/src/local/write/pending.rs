@@ -8,14 +8,14 @@ use photondb_storage::stub::{Fetcher, is_stub};
 use photondb_storage::{Batch, Engine, Lookup, Snapshot, StorageError};
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
-use super::{Task, Writer};
+use super::{Task, TaskKind, Writer};
 use crate::error::TableError;
 use crate::limits::{REPLICA_CHUNK_BYTES_MAX, WRITE_CHUNK_BYTES_MAX};
 use crate::local::effect::{Effect, Scratch};
 use crate::local::expiry::NEVER_DUE;
 use crate::local::rollup::Touched;
 use crate::local::table::TableState;
-use crate::local::transaction::Transaction;
+use crate::local::transaction::{LOAD_ROWS_MIN, Transaction};
 use crate::local::unique::{Latched, ValueLatches};
 
 /// The new state of some rows, and the batch that will store it.
@@ -61,7 +61,7 @@ impl<'a> Pending<'a> {
             lookup: None,
             fetcher: Fetcher::default(),
             state,
-            batch: Batch::new(),
+            batch: Batch::with_capacity(expected_bytes(tasks)),
             effects: Vec::with_capacity(tasks.len()),
             recorded_bytes: 0,
             scratch: Scratch::default(),
@@ -72,6 +72,17 @@ impl<'a> Pending<'a> {
             several: tasks.len() > 1,
             written: repeats.then(|| FxHashMap::with_capacity_and_hasher(tasks.len(), FxBuildHasher)),
         }
+    }
+
+    /// Whether each key of its tasks is higher than the one before.
+    pub(super) fn has_ascending_keys(&self) -> bool {
+        self.written.is_none()
+    }
+
+    /// Leaves it to a load to find the keys and unique values that are taken.
+    pub(super) fn skip_duplicate_checks(&mut self) {
+        self.values = None;
+        self.written = None;
     }
 
     /// The current row. Null if it does not exist. The rows of the tasks that are `left` will be needed, too.
@@ -154,5 +165,16 @@ impl<'a> Pending<'a> {
         }
         self.effects.push(effect);
         Ok(())
+    }
+}
+
+/// A guess of the size of the batch for many inserts, which would otherwise be copied each time it doubles.
+fn expected_bytes(tasks: &[Task<'_>]) -> usize {
+    match tasks {
+        [Task { key: Ok(key), kind: TaskKind::Insert(row, _), .. }, ..] if tasks.len() >= LOAD_ROWS_MIN => {
+            let row_bytes = key.len() + row.view().packed_length().unwrap_or(0);
+            (tasks.len() * (row_bytes + row_bytes / 4)).min(WRITE_CHUNK_BYTES_MAX)
+        }
+        _ => 0,
     }
 }

@@ -164,6 +164,7 @@ impl Pass<'_> {
             rules: None,
             revision: None,
             own_checks: None,
+            load: None,
         };
         let tasks: Vec<_> = keys
             .into_iter()

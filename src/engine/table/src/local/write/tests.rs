@@ -90,6 +90,7 @@ fn insert_with(mistake: impl FnOnce(&OpenTable, &mut Pending<'_>)) -> Option<Str
         rules: None,
         revision: None,
         own_checks: None,
+        load: None,
     };
     let mut writer = Writer::new(&engine, &table, &op);
     let mut pending = Pending::new(&writer, &state, &[]);

@@ -221,6 +221,7 @@ pub fn op(kind: WriteKind) -> WriteOp {
         rules: None,
         revision: None,
         own_checks: None,
+        load: None,
     }
 }
 

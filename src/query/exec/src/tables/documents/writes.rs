@@ -194,6 +194,7 @@ impl Writes {
             rules: None,
             revision: None,
             own_checks: None,
+            load: None,
         };
         let summary = self.transaction.write(op).map_err(|error| reql(EvalError::of_write(error)))?;
         summary.refusal().map_or(Ok(()), |refusal| Err(reql(refusal)))

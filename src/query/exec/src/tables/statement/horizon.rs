@@ -104,6 +104,7 @@ impl StatementTable {
                 rules: None,
                 revision: None,
                 own_checks: None,
+                load: None,
             })?;
             if is_last {
                 return Ok(true);

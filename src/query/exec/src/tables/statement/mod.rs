@@ -94,6 +94,7 @@ pub struct StatementTable {
     config: Arc<Table>,
     reference: TableRef,
     own_checks: Option<Arc<dyn photondb_table::OwnChecks>>,
+    load: Option<Arc<photondb_table::BulkLoad>>,
 }
 
 /// Memory for rows that a statement collects. It counts towards the statement's limit until it is dropped.
@@ -168,7 +169,7 @@ impl StatementTables {
             may_lack_documents: false,
             conditions: None,
         };
-        Ok(StatementTable { statement: Arc::clone(&self.0), config, reference, own_checks: None })
+        Ok(StatementTable { statement: Arc::clone(&self.0), config, reference, own_checks: None, load: None })
     }
 
     /// The same for a plan. It fails as if the table had been dropped, unless its columns still have this revision.

@@ -55,6 +55,7 @@ impl StatementTable {
                 rules: None,
                 revision: None,
                 own_checks: None,
+                load: None,
             })?;
             if let Some(refusal) = summary.refusal() {
                 return Err(refusal.into());

@@ -54,6 +54,7 @@ impl StatementTable {
             rules: None,
             revision: None,
             own_checks: None,
+            load: None,
         };
         let summary = env.query()?.services.tables.shards.write(op)?;
         if let Some(transaction) = env.transaction() {

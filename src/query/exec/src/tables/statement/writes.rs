@@ -9,6 +9,7 @@ use photondb_table::{
     Budget, Conflict, Precedence, Proposal, ReadOp, ReturnChanges, Skip, Source, StatementWrites,
     Transaction, Verb, Violation, WriteKind, WriteOp, WriteRules, WriteSummary,
 };
+use uuid::Uuid;
 
 use super::{AccessError, Result, StatementTable};
 use crate::environment::Environment;
@@ -28,6 +29,11 @@ impl StatementTable {
     /// Lets its writes evaluate some checks in place of the table.
     pub fn with_own_checks(self, own_checks: Option<Arc<dyn photondb_table::OwnChecks>>) -> Self {
         Self { own_checks, ..self }
+    }
+
+    /// Makes its inserts parts of a load.
+    pub fn with_load(self, load: Option<Arc<photondb_table::BulkLoad>>) -> Self {
+        Self { load, ..self }
     }
 
     /// Fails unless the principal may make such writes.
@@ -129,6 +135,7 @@ impl StatementTable {
             rules: None,
             revision: Some(self.config.revision()),
             own_checks: self.own_checks.clone(),
+            load: self.load.clone(),
         }
     }
 
@@ -149,14 +156,14 @@ impl StatementTable {
     }
 
     /// Generates the primary keys of new documents that have no owner. The generator must be dropped before another one begins.
-    pub fn key_generator(&self) -> Result<impl FnMut() -> Datum> {
+    pub fn key_generator(&self) -> Result<impl FnMut() -> Uuid> {
         let query = self.statement.env.query()?;
         let random = query.services.random.as_ref();
         let mut keys = self.statement.keys.lock();
         Ok(move || {
             let keys = keys
                 .get_or_insert_with(|| KeyGenerator::starting_at(query.services.clock.now_seconds(), random));
-            Datum::from(keys.next(self.statement.env.now_seconds(), random).to_string())
+            keys.next(self.statement.env.now_seconds(), random)
         })
     }
 
@@ -166,7 +173,8 @@ impl StatementTable {
         let owner = view.and_then(|view| view.owner()).map(|(field, uid)| (field.kind(), uid));
         let name = &self.config.primary_key;
         let generates_keys = self.config.declarations().allows_generated_uuid(name);
-        let mut generate = self.key_generator()?;
+        let mut next_key = self.key_generator()?;
+        let mut generate = || Datum::from(next_key().to_string());
         for document in documents {
             if owner.is_some() {
                 *document = PrincipalRules::new(view, None).complete(document.clone());

@@ -11,10 +11,10 @@ use photondb_base::TableId;
 use photondb_catalog::{Permission, Scope, Table};
 use photondb_datum::Datum;
 use photondb_sql_plan::TableLockMode;
-use photondb_sql_schema::table_error;
+use photondb_sql_schema::{bulk_load, refused_row, table_error};
 use photondb_sql_tables::Visibility;
 use photondb_sql_value::{Error, Result};
-use photondb_table::Savepoint;
+use photondb_table::{BulkLoad, Savepoint};
 
 use super::progress::Progress;
 use super::{Enclosing, OpenTransaction};
@@ -47,8 +47,8 @@ pub(super) enum Load {
         table: TableId,
         documents: Arc<[Datum]>,
     },
-    /// To the trees of the private table.
-    Direct,
+    /// To the trees of the private table. Unless it is partitioned, they are complete only when the load is finished.
+    Direct(Option<Arc<BulkLoad>>),
     /// Some rows are lost, or cannot be undone. Only a rollback may follow.
     Failed(Error),
 }
@@ -82,12 +82,12 @@ impl OpenTransaction {
                     definition::replace_for_load(runner, enclosing, table, &documents)
                 })
             })?;
-            progress.load = Load::Direct;
+            progress.load = Load::Direct(None);
         }
 
         let view = progress.view(runner);
         let runner = view.runner(runner);
-        if !matches!(progress.load, Load::Direct) {
+        if !matches!(progress.load, Load::Direct(_)) {
             return progress.insert_on_fork(runner, execution);
         }
 
@@ -100,10 +100,18 @@ impl OpenTransaction {
 
 impl Progress {
     /// Notes that a request is no part of the current `COPY`. Each `COPY` begins with such a request, for its description.
-    pub(super) fn end_load(&mut self) {
+    pub(super) fn end_load(&mut self, runner: Runner<'_>, is_undone: bool) -> Result<()> {
+        if let (Load::Direct(Some(load)), false) = (&self.load, is_undone) {
+            require_worker()?;
+            if let Err(error) = finish(self.view(runner).runner(runner), load) {
+                self.is_intact = false;
+                self.load = Load::Failed(error);
+            }
+        }
+
         self.load = match std::mem::replace(&mut self.load, Load::Idle) {
             Load::Idle | Load::OnFork { .. } | Load::Confined(_) => Load::Idle,
-            Load::Direct => {
+            Load::Direct(_) => {
                 // Only a newer fork has the stored rows.
                 self.is_intact = false;
                 Load::Idle
@@ -111,6 +119,7 @@ impl Progress {
             Load::Moving { .. } => Load::Failed(cancelled()),
             failed @ Load::Failed(_) => failed,
         };
+        Ok(())
     }
 
     /// Takes the load out of the fork before this part, if that is worthwhile and possible.
@@ -190,7 +199,6 @@ impl Progress {
     fn insert_directly(&mut self, runner: Runner<'_>, execution: &Execution) -> Result<Served> {
         let conditions = self.conditions(runner, execution);
         let mut resources = runner.resources_in(&self.attempt, runner.caller.tables(), &conditions);
-        resources.visibility = Visibility::Private;
         let ready = runner.plan(&resources, execution, false)?;
 
         // The name could have come to mean another table, in an earlier schema of the search path.
@@ -199,6 +207,10 @@ impl Progress {
                 return Err(conflict());
             }
             self.note_writer(runner, table)?;
+            if let Load::Direct(load) = &mut self.load {
+                *load = load.take().or_else(|| bulk_load(&runner.state(), table.id));
+                resources.visibility = Visibility::Private(load.clone());
+            }
         }
 
         self.statements += 1;
@@ -209,6 +221,15 @@ impl Progress {
         });
         served.map_err(from_reql)?
     }
+}
+
+/// Stores the entries that a load has sorted.
+fn finish(runner: Runner<'_>, load: &BulkLoad) -> Result<()> {
+    let finished = runner.caller.cancel().scope(|| runner.caller.catalog().tables().finish_load(load));
+    let Some(row) = finished.map_err(table_error)? else { return Ok(()) };
+    let environment = Arc::clone(&runner.new_resources().environment);
+    let is_restricted = runner.caller.restricted_limits().is_some();
+    Err(refused_row(&runner.state(), load.table(), environment.as_ref(), &row, is_restricted))
 }
 
 /// Whether only this transaction knows a table. A partitioned one is in the stored catalog, because it needs groups.

@@ -134,15 +134,13 @@ impl Progress {
     /// Applies the markers of a request, and repairs the attempt.
     pub(super) fn prepare(&mut self, runner: Runner<'_>, request: &Request) -> Result<()> {
         if request.work.copied_rows().is_none() {
-            self.end_load();
+            let is_undone = matches!(self.new_markers(request).first(), Some(Marker::RollBackTo(_)));
+            self.end_load(runner, is_undone)?;
         }
         if self.replays && !self.is_intact {
             self.advance(runner)?;
         }
-        if let Some(part) = &request.transaction {
-            let known = self.recorder.history.marker_count().saturating_sub(part.markers_before);
-            part.markers.iter().skip(known).try_for_each(|marker| self.mark(*marker))?;
-        }
+        self.new_markers(request).iter().try_for_each(|marker| self.mark(*marker))?;
         self.load.check_not_failed()?;
         Runner { overlay: self.overlay.as_ref(), ..runner }.set_deferrals(&self.attempt);
         if !self.replays && (!self.is_intact || self.has_old_definitions(runner)) {
@@ -151,7 +149,18 @@ impl Progress {
         Ok(())
     }
 
+    /// The markers of a request that have not been applied.
+    fn new_markers<'a>(&self, request: &'a Request) -> &'a [Marker] {
+        let Some(part) = &request.transaction else { return &[] };
+        let known = self.recorder.history.marker_count().saturating_sub(part.markers_before);
+        part.markers.get(known..).unwrap_or_default()
+    }
+
     fn mark(&mut self, marker: Marker) -> Result<()> {
+        if matches!(marker, Marker::Save) {
+            // A return to this savepoint would keep a part of the load.
+            self.load.check_not_failed()?;
+        }
         let position = self.attempt.fork().position();
         if let Marker::RollBackTo(number) = marker
             && let Some(savepoint) = self.savepoints.get(number)

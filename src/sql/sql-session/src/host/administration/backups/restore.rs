@@ -254,6 +254,7 @@ impl Restorer<'_> {
                 revision: None,
                 // The table is new, or was left unfinished by a restore of the same backup.
                 own_checks: Some(Arc::new(photondb_table::CopiedRows)),
+                load: None,
             };
             if let Some(message) = self.host.shards().write(insert).map_err(table_error)?.first_error {
                 return Err(refusal(&message));
