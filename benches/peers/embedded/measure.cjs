@@ -10,8 +10,8 @@ const REPEATS = 20;
 const PRODUCTS = {
   photondb: {
     open: (path) => photondb.open(path),
-    create(db) {
-      db.runSync("r.tableCreate('t', {durability: 'soft'})");
+    create: (db) => db.runSync("r.tableCreate('t', {durability: 'soft'})"),
+    use(db) {
       return {
         insert: (row) => db.runSync("row => r.table('t').insert(row)", row),
         get: (key) => db.runSync("id => r.table('t').get(id)", key),
@@ -21,8 +21,8 @@ const PRODUCTS = {
   },
   sqlite: {
     open: (path) => new Sqlite(path).exec("PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL; PRAGMA cache_size=-65536"),
-    create(db) {
-      db.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, doc TEXT)");
+    create: (db) => db.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, doc TEXT)"),
+    use(db) {
       const insert = db.prepare("INSERT INTO t VALUES (?, ?)");
       const get = db.prepare("SELECT doc FROM t WHERE id = ?").pluck();
       const count = db.prepare("SELECT count(*) FROM t WHERE json_extract(doc, '$.age') > ?").pluck();
@@ -46,11 +46,11 @@ function measure(count, work) {
 }
 
 /** The median time to open a database, without closing it. */
-function opening(path) {
+function opening(path, ask = () => {}) {
   const times = [];
   for (let number = 0; number < REPEATS; number++) {
     let db;
-    times.push(measure(1, () => (db = product.open(path(number)))));
+    times.push(measure(1, () => ask((db = product.open(path(number))))));
     db.close();
   }
   return [0, 1].map((clock) => times.map((time) => time[clock]).sort((a, b) => a - b)[REPEATS / 2]);
@@ -60,7 +60,8 @@ const length = Number(process.argv[3]);
 const row = (_, n) => ({ id: n, name: `User ${n}`, email: `user${n}@example.com`, age: n % 80, tags: ["a", "b"] });
 const rows = Array.from({ length }, row);
 const db = product.open("data");
-const store = product.create(db);
+product.create(db);
+const store = product.use(db);
 const times = {
   "soft insert": measure(length, (n) => store.insert(rows[n])),
   "read by key": measure(length, (n) => store.get((n * 7919) % length)),
@@ -70,6 +71,10 @@ const times = {
 assert.deepEqual([store.get(length - 1), store.count(40)], [rows.at(-1), rows.filter(({ age }) => age > 40).length]);
 db.close();
 times["open this database"] = opening(() => "data");
+times["open it and read by key"] = opening(
+  () => "data",
+  (opened) => product.use(opened).get(0),
+);
 times["create a database"] = opening((n) => `new-${n}`);
 times["open in memory"] = opening(() => ":memory:");
 console.log(JSON.stringify(times));

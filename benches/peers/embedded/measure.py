@@ -68,6 +68,11 @@ def opening(product: Callable[[str], Photon | Sqlite], path: Callable[[int], str
     return processor, elapsed
 
 
+def answering(store: Photon | Sqlite) -> Photon | Sqlite:
+    assert store.get(0)["id"] == 0
+    return store
+
+
 def main() -> None:
     product: Callable[[str], Photon | Sqlite] = Photon if sys.argv[1] == "photondb" else Sqlite
     count = int(sys.argv[2])
@@ -86,6 +91,7 @@ def main() -> None:
     assert store.get(count - 1) == rows[-1] and store.count(40) == sum(n % 80 > 40 for n in range(count))
     store.db.close()
     times["open this database"] = opening(product, lambda _: "data")
+    times["open it and read by key"] = opening(lambda path: answering(product(path)), lambda _: "data")
     times["create a database"] = opening(product, lambda n: f"new-{n}")
     times["open in memory"] = opening(product, lambda _: ":memory:")
     print(json.dumps(times))

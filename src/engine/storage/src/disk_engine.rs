@@ -25,7 +25,7 @@ use crate::shared::{Logging, Shared};
 
 /// If the log after the last checkpoint is longer than this when the engine closes, it writes a
 /// checkpoint, so that the next start does not have to apply the log.
-const CHECKPOINT_CLOSE_LOG_BYTES_MIN: u64 = 8 * 1024 * 1024;
+const CHECKPOINT_CLOSE_LOG_BYTES_MIN: u64 = 256 * 1024;
 
 /// The engine on a disk.
 pub struct DiskEngine {

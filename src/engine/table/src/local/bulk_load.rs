@@ -7,13 +7,14 @@
 //! outgrown the cache, that would cost a page for each row. Then they are sorted too, and duplicates are found at the end.
 
 use std::fmt;
+use std::ops::Bound::Included;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::{IndexKind, LogPosition, TableId, TreeId};
 use photondb_datum::packed;
 use photondb_storage::memory_trees::is_in_memory;
-use photondb_storage::{Batch, Engine, MemoryLoan};
+use photondb_storage::{Batch, Engine, KeyRange, MemoryLoan};
 
 use super::effect::{Scratch, entries_for};
 use super::sorter::{Sorter, run_bytes_max};
@@ -27,8 +28,6 @@ use crate::violation::RefusedRow;
 const LOGGED_BYTES_MAX: u64 = 8 << 20;
 /// Scattered keys are sorted once the load has stored one of so many parts of the cache, from which checkpoints begin.
 const CACHE_PARTS: u64 = 4;
-/// The keys of a batch are scattered if at least one of so many is lower than the key before it.
-const KEYS_PER_DESCENT: usize = 4;
 
 /// A load of one table that is not partitioned. Inserts take part through [`WriteOp::load`](crate::WriteOp::load), and
 /// the table is only complete after [`Tables::finish_load`](crate::Tables::finish_load).
@@ -80,7 +79,7 @@ impl BulkLoad {
         mut batch: Batch,
     ) -> Result<LogPosition, TableError> {
         let progress = &mut *self.progress.lock();
-        if progress.phase == Phase::Checking && progress.should_sort_all(engine, state, &batch) {
+        if progress.phase == Phase::Checking && progress.should_sort_all(engine, state, &batch)? {
             progress.phase = Phase::Sorting;
         }
         progress.add_sorters(state);
@@ -115,18 +114,28 @@ impl OpenIndex {
 }
 
 impl Progress {
-    fn should_sort_all(&self, engine: &dyn Engine, state: &TableState, batch: &Batch) -> bool {
+    fn should_sort_all(
+        &self,
+        engine: &dyn Engine,
+        state: &TableState,
+        batch: &Batch,
+    ) -> Result<bool, TableError> {
         // An engine without a cache has all pages in memory.
         let cache_bytes = engine.statistics().cache_bytes_max;
         if cache_bytes == 0 || self.appended_bytes < cache_bytes / CACHE_PARTS {
-            return false;
+            return Ok(false);
         }
         if is_in_memory(state.layout.tree) || !state.indexes.iter().all(|index| index.can_be_sorted()) {
-            return false;
+            return Ok(false);
         }
 
         let unique = state.indexes.iter().filter(|index| index.unique).map(|index| index.tree);
-        unique.chain([state.layout.tree]).any(|tree| is_scattered(batch, tree))
+        for tree in unique.chain([state.layout.tree]) {
+            if is_scattered(engine, batch, tree)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Begins to sort the trees that this phase sorts.
@@ -192,10 +201,17 @@ fn store(engine: &dyn Engine, appended_bytes: &mut u64, batch: Batch) -> Result<
     Ok(if *appended_bytes > LOGGED_BYTES_MAX { engine.append_unlogged(batch) } else { engine.append(batch) }?)
 }
 
-fn is_scattered(batch: &Batch, tree: TreeId) -> bool {
-    let keys: Vec<_> = batch.keys().filter(|(other, _)| *other == tree).map(|(_, key)| key).collect();
-    let descents = keys.windows(2).filter(|pair| pair[1] < pair[0]).count();
-    descents > 0 && descents * KEYS_PER_DESCENT >= keys.len()
+/// Whether many stored keys lie between those of a batch, so that storing it would rewrite far more than its own size.
+fn is_scattered(engine: &dyn Engine, batch: &Batch, tree: TreeId) -> Result<bool, TableError> {
+    let mut keys: Vec<_> = batch.keys().filter(|(other, _)| *other == tree).map(|(_, key)| key).collect();
+    keys.sort_unstable();
+
+    // A few stray keys cost little, so only the middle half counts.
+    let bound = |quarters: usize| {
+        keys.get(keys.len() * quarters / 4).map(|key| Included(Bytes::copy_from_slice(key)))
+    };
+    let (Some(first), Some(last)) = (bound(1), bound(3)) else { return Ok(false) };
+    Ok(engine.snapshot().count(tree, &KeyRange::new(first, last))? > keys.len() as u64)
 }
 
 /// The error for the first of some ascending documents whose key is that of the one before it, or of a stored one.

@@ -203,6 +203,19 @@ fn lost_replicas_are_replaced() {
 }
 
 #[test]
+#[ignore = "needs a cluster"]
+fn two_named_replicas_are_an_issue() {
+    let folder = TempDir::new().expect("a folder");
+    let [ann, _bob, _eve] = cluster(folder.path());
+    let shard = "{primary_replica: 'ann', replicas: ['ann', 'bob']}";
+    run(&ann, "r.tableCreate('t')");
+    run(&ann, &format!("r.table('t').config().update({{shards: [{shard}, {shard}]}})"));
+
+    let warned = "r.db('rethinkdb').table('current_issues').filter({type: 'two_replicas'})('info')('table').coerceTo('array')";
+    wait("the issue", || (ask(&ann, warned).ok()? == r#"["t"]"#).then_some(()));
+}
+
+#[test]
 #[ignore = "long run"]
 fn only_replica_is_waited_for_or_erased() {
     let folder = TempDir::new().expect("a folder");

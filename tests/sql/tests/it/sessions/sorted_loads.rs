@@ -17,12 +17,11 @@ fn start(directory: &Path) -> Server {
     Server::start_with(directory, &options(&["--postgres-port=0", "--cache-size=16"])).expect("a server")
 }
 
-/// Loads rows of 1 kB whose keys are in no order, and then some `last` lines.
+/// Loads rows of 1 kB whose keys pass through the table many times, and then some `last` lines.
 fn load(client: &mut Client, last: &str) -> Result<u64, postgres::Error> {
     let mut copy = client.copy_in("COPY t FROM STDIN")?;
     for row in 0..ROWS {
-        let line =
-            format!("{}\t{}\t{}\t{}\n", row * 7919 % ROWS, row * 4001 % ROWS, row % 10, "x".repeat(1000));
+        let line = format!("{}\t{}\t{}\t{}\n", row * 601 % ROWS, row, row % 10, "x".repeat(1000));
         copy.write_all(line.as_bytes()).expect("it is sent");
     }
     copy.write_all(last.as_bytes()).expect("it is sent");
@@ -33,9 +32,9 @@ fn load(client: &mut Client, last: &str) -> Result<u64, postgres::Error> {
 fn assert_loaded(client: &mut Client) {
     let facts = "SELECT count(*), count(DISTINCT id), sum(length(body)) FROM t;
         SELECT count(*) FROM t WHERE kind = 3;
-        SELECT id FROM t WHERE n = 4001;
+        SELECT id FROM t WHERE n = 1;
         SELECT count(*) FROM t WHERE n BETWEEN 100 AND 199";
-    assert_eq!(run(client, facts), "12000 12000 12000000 1200 7919 100");
+    assert_eq!(run(client, facts), "12000 12000 12000000 1200 601 100");
 }
 
 #[test]
@@ -69,12 +68,19 @@ fn the_copy_refuses_duplicates_that_only_the_sort_finds() {
     run(client, &format!("BEGIN; {TABLE}; SAVEPOINT empty"));
 
     // The first row is stored at once, and the last one waits in a run.
-    for (last, key) in
-        [("0\t-1\t0\t\n", "(id)=(0)"), ("4081\t-1\t0\t\n", "(id)=(4081)"), ("-1\t7999\t0\t\n", "(n)=(7999)")]
-    {
+    for (last, key) in [
+        ("0\t-1\t0\t\n", "(id)=(0)"),
+        ("11399\t-1\t0\t\n", "(id)=(11399)"),
+        ("-1\t11999\t0\t\n", "(n)=(11999)"),
+    ] {
         let error = load(client, last).expect_err(key);
         let detail = error.as_db_error().and_then(|error| error.detail()).unwrap_or_default();
         assert!(state(&error) == "23505" && detail.contains(key), "{error:?}");
+        assert_eq!(
+            error.as_db_error().and_then(|error| error.where_()),
+            Some("COPY t"),
+            "it is found at the end"
+        );
         assert_eq!(run(client, "ROLLBACK TO empty; SELECT count(*) FROM t"), "0");
     }
 
