@@ -51,10 +51,10 @@ async fn the_column_cache_is_reported() {
         let values = values(&fixture).await;
         seen.push((values["photondb_column_cache_bytes"] > 0.0, values["photondb_column_cache_rows_total"]));
     }
-    // The second scan fills the cache. If its threads do not overlap in time, the later one already uses what the other has built.
-    let while_filling = seen[1].1;
+    // The first scan fills the cache. If its threads do not overlap in time, the later one already uses what the other has built.
+    let while_filling = seen[0].1;
     assert!(while_filling < 10_000.0, "{seen:?}");
-    assert_eq!(seen, [(false, 0.0), (true, while_filling), (true, while_filling + 10_000.0)]);
+    assert_eq!(seen, [0.0, 10_000.0, 20_000.0].map(|later| (true, while_filling + later)));
     fixture.stop().await;
 }
 

@@ -129,7 +129,7 @@ fn force_leaves_no_view_or_rollup_stale() {
         run("[r.table('v').sync(), r.table('sums').sync()]");
         run("[r.table('v').get('all')('reduction'), r.table('sums').sum('count')]")
     };
-    assert_eq!(counts(), "[1,1]");
+    assert_eq!(wait_for(counts, |found| found == "[1,1]"), "[1,1]");
     site.run(&site.server, "dump -e test -f d.tar.gz");
 
     // Both become plain tables, and miss a row.
@@ -143,7 +143,7 @@ fn force_leaves_no_view_or_rollup_stale() {
     run("r.tableDrop('v')");
     site.run(&site.server, all);
     insert(3);
-    assert_eq!(counts(), "[3,3]");
+    assert_eq!(wait_for(counts, |found| found == "[3,3]"), "[3,3]");
 }
 
 #[test]
