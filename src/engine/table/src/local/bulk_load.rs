@@ -1,4 +1,4 @@
-//! Filling a table that nobody else uses, and that a crash or an error drops.
+//! Filling a staged table, which a crash or an error drops.
 //!
 //! The rows take the steps of any insert. A load only changes where their batches go: the entries of indexes are sorted
 //! before they are stored, and a large load passes the log by.
@@ -103,7 +103,7 @@ impl fmt::Debug for BulkLoad {
 }
 
 impl OpenIndex {
-    /// Whether its entries can wait in a [`Sorter`]. Nothing reads or builds such an index of a table that nobody uses.
+    /// Whether its entries can wait in a [`Sorter`]. Nothing reads or builds such an index of a staged table.
     fn can_be_sorted(&self) -> bool {
         let has_sortable_keys = matches!(self.kind, IndexKind::Ordered { .. })
             || self.definition().is_ok_and(|definition| definition.method.is_built_in_order());

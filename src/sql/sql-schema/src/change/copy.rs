@@ -48,7 +48,7 @@ pub(super) fn fill(draft: &mut Draft<'_>) -> Result<u64> {
     finished.map_err(table_error)?.flatten().map_or(Ok(count), |row| Err(draft.violation(&row)))
 }
 
-/// Begins the load of a table that nobody else sees. `None` if its rows are for partitions, which have logs of their own.
+/// Begins the load of a staged table. `None` if its rows are for partitions, which have logs of their own.
 pub fn bulk_load(state: &State, table: TableId) -> Option<Arc<BulkLoad>> {
     let is_whole = !state.table_by_id(table)?.partitioning.is_used();
     is_whole.then(|| Arc::new(BulkLoad::new(table)))
